@@ -5,7 +5,7 @@
 import { assert } from "../base/assert.ts";
 import type { Context } from "./context.ts";
 import { type AppliedRequest, type Entry, isExpired, liveValueOf, makeEntry } from "./entry.ts";
-import { Draft } from "../values/draft.ts";
+import { EntryDraft } from "../values/draft.ts";
 import { type Folded, type KeyInstance, MAX_FOLD } from "./key-instance.ts";
 import { isPlainWrite, type LiveValue, type WriteOutcome } from "../values/operation.ts";
 import { carryWindow } from "./window.ts";
@@ -36,7 +36,7 @@ export function buildFold(context: Context, instance: KeyInstance): Fold | null 
   assert(instance.testedPosition === base.position, "waiting operations were looked up in the list of the entry below");
   const below = valueBelow(base, context.wallMs);
   if (below === null) return null;
-  const draft = new Draft(below, base.transactions, context.wallMs);
+  const draft = new EntryDraft(below, base.transactions, context.wallMs);
   let changed = isExpired(base, context.wallMs);
   if (changed) draft.expire();
   let isBlocked = false;

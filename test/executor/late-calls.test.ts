@@ -3,7 +3,7 @@ import { expect, it, onTestFinished, vi } from "vitest";
 import { userKey } from "../../src/base/key.ts";
 import { type CallHandle, type CallOutcome, GIVEN_UP, LATE_FOR_SPACE } from "../../src/executor/call.ts";
 import { Loads } from "../../src/executor/loads.ts";
-import { TOO_LATE } from "../../src/executor/transactions/intents/coordinator.ts";
+import { TOO_LATE } from "../../src/executor/transactions/request.ts";
 import type { CommitOptions } from "../../src/executor/tuning.ts";
 import { NO_MEMORY, SHARE_FOR_MERGE } from "../../src/paxos/space/waits.ts";
 import { Replica } from "../../src/replica/replica.ts";

@@ -14,7 +14,7 @@ import type { PageStore } from "../../src/executor/loads.ts";
 import { CompletedRead } from "../../src/executor/transactions/intents/reads.ts";
 import type { Transactions } from "../../src/executor/transactions/transactions.ts";
 import { STRUCTURE } from "../../src/replica/loop/change-details.ts";
-import { Draft } from "../../src/values/draft.ts";
+import { EntryDraft } from "../../src/values/draft.ts";
 import { NO_FIELDS, type TransactionFields } from "../../src/values/transaction-fields.ts";
 import type { NodeFlushes } from "../../src/executor/flushes/node-flushes.ts";
 import { naiveFlushes } from "./naive/flushes.ts";
@@ -279,9 +279,9 @@ export class NaiveService implements KeyService {
     this.#schedule();
   }
 
-  #draft(key: Key): Draft {
+  #draft(key: Key): EntryDraft {
     const stored = this.#values.get(key) ?? NEW_KEY;
-    const draft = new Draft(stored, stored.fields, Date.now());
+    const draft = new EntryDraft(stored, stored.fields, Date.now());
     if (draft.isExpired()) draft.expire();
     return draft;
   }

@@ -15,7 +15,7 @@ export function databasesOf(branches: readonly Branch[]): number {
   return mask;
 }
 
-export class CommitHolds {
+export class DatabaseHolds {
   #held = 0;
   readonly #waiting: (() => void)[] = [];
   /** The number of commits under way, by their databases. */

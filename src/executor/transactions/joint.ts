@@ -12,7 +12,7 @@ import { NO_EXPIRY } from "../../values/operation.ts";
 import type { NewPage } from "../../values/structures/tree.ts";
 import { packKeys } from "../../values/transaction-fields.ts";
 import { type Branch, DECLINED, WITHDRAWN } from "./commits.ts";
-import { issueReceipt, type Request } from "./intents/coordinator.ts";
+import { issueReceipt, type CommitRequest } from "./request.ts";
 import type { FinishedRecords } from "./finished-records.ts";
 import { witnessOf } from "./hidden-keys.ts";
 import type { TransactionHost } from "./host.ts";
@@ -30,20 +30,20 @@ export class JointRequests {
     this.#finished = finished;
   }
 
-  begin(request: Request, pages: readonly NewPage[]): void {
+  begin(request: CommitRequest, pages: readonly NewPage[]): void {
     const record = request.terms.receipt === undefined ? null : this.#recordOf(request);
     if (record !== null) issueReceipt(this.#host, record.transaction, request.terms);
     request.terms.whenReady(() => this.#commit(request, pages, record));
   }
 
   /** The origins of calls find the outcome at the primary key, as for a transaction without intents (H3 to H5). */
-  #recordOf({ primary: { key, base } }: Request): JointRecord {
+  #recordOf({ primary: { key, base } }: CommitRequest): JointRecord {
     const id = `${this.#host.name}-${(++this.#last).toString(36)}`;
     const transaction = { id, primary: key, stamp: base.stamp, position: base.position, graceMs: 0 };
     return { transaction, keys: packKeys([witnessOf(transaction)]) };
   }
 
-  #commit(request: Request, pages: readonly NewPage[], record: JointRecord | null): void {
+  #commit(request: CommitRequest, pages: readonly NewPage[], record: JointRecord | null): void {
     const { branches, writer, deadlineTick, terms } = request;
     this.send(this.#host.localGroupOf(branches.map(({ key }) => key)), {
       branches: pages.length === 0 ? branches : [...branches, ...pages.map(branchOf)],
@@ -79,7 +79,7 @@ export class JointRequests {
     commit({ branches, writer, record, shareOf, mayWait, finished, deadlineTick, mayDecide, done });
   }
 
-  #onOutcome({ branches, terms, done }: Request, record: JointRecord | null, outcome: JointOutcome): void {
+  #onOutcome({ branches, terms, done }: CommitRequest, record: JointRecord | null, outcome: JointOutcome): void {
     if (outcome.status === "ok") {
       const { id, primary } = record?.transaction ?? {};
       if (id !== undefined && primary !== undefined) terms.receipt?.whenReceived(() => this.#finished.add(primary, id));

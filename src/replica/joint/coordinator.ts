@@ -87,7 +87,7 @@ export interface CoordinatorParts {
   readonly propose: (commit: Commit, verdict: Verdict) => void;
 }
 
-export class Coordinator {
+export class JointCoordinator {
   readonly #parts: CoordinatorParts;
   #sequence = 0;
 

@@ -23,14 +23,14 @@ import { MAX_SMALL_BYTES } from "../../paxos/learner.ts";
 import { hasVote } from "../../paxos/quorum.ts";
 import type { JointRequest } from "../../values/joint-request.ts";
 import { Admission } from "./admission.ts";
-import { Coordinator, type Proposal, type Round } from "./coordinator.ts";
+import { JointCoordinator, type Proposal, type Round } from "./coordinator.ts";
 import type { Grip, HeldKeys } from "./held-keys.ts";
 import { type Hold, Holds } from "./holds.ts";
 import type { JointHost } from "./host.ts";
 import { type KeyView, KeyViews } from "./key-views.ts";
 import { commitOf, Ledger, type Remembered, type StoredLedger } from "./ledger.ts";
 import { LoneCommits } from "./lone-commits.ts";
-import { type Inquiry, Recovery } from "./recovery.ts";
+import { type Inquiry, JointRecovery } from "./recovery.ts";
 import { ExpectedCommits } from "./expected-commits.ts";
 import { enterStage, takeVerdict } from "./stage.ts";
 import { contradictionOf, registerOf, Verdicts } from "./verdicts.ts";
@@ -69,8 +69,8 @@ export class JointCommits {
   readonly #host: JointHost;
   readonly #held: HeldKeys;
   readonly #admission: Admission;
-  readonly #coordinator: Coordinator;
-  readonly #recovery: Recovery;
+  readonly #coordinator: JointCoordinator;
+  readonly #recovery: JointRecovery;
   readonly #expected: ExpectedCommits;
   readonly #lone: LoneCommits;
   /** By the keys of their registers. */
@@ -102,8 +102,8 @@ export class JointCommits {
       verdicts.propose(commit, verdict);
       verdicts.advance();
     };
-    this.#coordinator = new Coordinator({ host, held, views, admission, expected, fits, propose });
-    this.#recovery = new Recovery(host, ledger);
+    this.#coordinator = new JointCoordinator({ host, held, views, admission, expected, fits, propose });
+    this.#recovery = new JointRecovery(host, ledger);
   }
 
   /** Holds the keys of the commits that were not settled before the start. Call it before any input (J1). */

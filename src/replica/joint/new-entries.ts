@@ -6,7 +6,7 @@ import { type Entry, isExpired, liveValueOf, makeEntry } from "../../paxos/entry
 import { isOutline } from "../../paxos/outline.ts";
 import { carryWindow } from "../../paxos/window.ts";
 import type { Content } from "../../values/content.ts";
-import { Draft } from "../../values/draft.ts";
+import { EntryDraft } from "../../values/draft.ts";
 import { isSeen, type JointBranch, type JointRequest, type SeenValue } from "../../values/joint-request.ts";
 import { NO_EXPIRY, type TransactionalOperation } from "../../values/operation.ts";
 import { isCrowded, isOfShares, NO_FIELDS } from "../../values/transaction-fields.ts";
@@ -97,7 +97,7 @@ function entryAbove(
   finished: readonly string[] | undefined,
 ): Entry | null | "lost" {
   if (operation === null) return null;
-  const draft = new Draft(liveValueOf(base, wallMs), base.transactions, wallMs);
+  const draft = new EntryDraft(liveValueOf(base, wallMs), base.transactions, wallMs);
   if (!draft.apply(operation).applied) return "lost";
   if (finished !== undefined) draft.apply({ kind: "drop-records", ids: finished });
   const { exists, version, expiryMs, value, kind } = draft.live;

@@ -32,7 +32,7 @@ export interface Inquiry {
 
 export type Finding = "commit" | "abort" | null;
 
-export class Recovery {
+export class JointRecovery {
   readonly #host: JointHost;
   readonly #ledger: Ledger;
 

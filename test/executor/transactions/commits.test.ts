@@ -1,7 +1,7 @@
 /** Goal: commits keep the rules of docs/internals/transactions.md. Method: scripted scenarios on simulated nodes. */
 import { describe, expect, it, onTestFinished } from "vitest";
 import { userKey } from "../../../src/base/key.ts";
-import { Sweep } from "../../../src/executor/transactions/intents/sweep.ts";
+import { PinnedSweep } from "../../../src/executor/transactions/intents/sweep.ts";
 import { MAX_INSTANCE_OPERATIONS } from "../../../src/paxos/key-instance.ts";
 import { wallMsAt } from "../../../src/sim/virtual-time.ts";
 import type { KeyState } from "../../../src/values/content.ts";
@@ -18,7 +18,7 @@ const NEW = { a: text("new"), b: text("new") };
 const COLLECTING = { tuning: { collection: { collects: true, passSeconds: 0.5, retryMs: 20 } } };
 
 function withoutSweep(): void {
-  onTestFinished(replaced(Sweep.prototype, "visit", () => (_key, done) => done(0)));
+  onTestFinished(replaced(PinnedSweep.prototype, "visit", () => (_key, done) => done(0)));
 }
 
 describe("a transaction", () => {

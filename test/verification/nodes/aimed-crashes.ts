@@ -15,7 +15,7 @@ import { Dropper } from "../../../src/replica/moves/dropper.ts";
 import { ImportWriter } from "../../../src/replica/moves/import-writer.ts";
 import { Holds } from "../../../src/replica/joint/holds.ts";
 import { Ledger } from "../../../src/replica/joint/ledger.ts";
-import { Recovery } from "../../../src/replica/joint/recovery.ts";
+import { JointRecovery } from "../../../src/replica/joint/recovery.ts";
 import { Verdicts } from "../../../src/replica/joint/verdicts.ts";
 import { CopiedKeys } from "../../../src/replica/loop/copied-keys.ts";
 import { SlotNotes } from "../../../src/replica/gate/slot-notes.ts";
@@ -77,7 +77,7 @@ function stepsOf<T extends object>(job: string, type: { prototype: T }, ...names
 
 const STEPS = [
   stepsOf("commit", Holds, "begin", "commit", "release"),
-  stepsOf("commit", Recovery, "ask", "onInquiry"),
+  stepsOf("commit", JointRecovery, "ask", "onInquiry"),
   stepsOf("commit", Verdicts, "propose"),
   stepsOf("commit", Ledger, "advance"),
   stepsOf("shares", Shares, "place", "decide", "endShares"),

@@ -16,47 +16,26 @@ import {
   STAGED,
   type Transaction,
   type Verdict,
-  type Writer,
 } from "../../../values/transaction-fields.ts";
-import {
-  CHECKED_AT_ONCE,
-  GRACE,
-  KEYS_PER_WAIT,
-  MAX_CHECK_ROUNDS,
-  RESOLVED_AT_ONCE,
-  SHARE_FOR_WRITE,
-} from "../../tuning.ts";
-import { type Branch, type CommitOutcome, type Terms, WITHDRAWN } from "../commits.ts";
+import { CHECKED_AT_ONCE, KEYS_PER_WAIT, MAX_CHECK_ROUNDS, RESOLVED_AT_ONCE, SHARE_FOR_WRITE } from "../../tuning.ts";
+import { type Branch, type CommitOutcome, WITHDRAWN } from "../commits.ts";
 import type { FinishedRecords } from "../finished-records.ts";
 import { isList, type KeyList, listsOf, witnessOf } from "../hidden-keys.ts";
 import type { LargeAttempts } from "./large-attempts.ts";
-import { Ending, type Resolutions } from "./resolutions.ts";
+import { OpenIntents, type Resolutions } from "./resolutions.ts";
 import { hasLongNames, mapWindowed, type TransactionHost, windowFor } from "../host.ts";
-import { type Change, type Checks, chooseChecks, intentBytesOf, isChange, STAGING, sumOf } from "../limits.ts";
+import { type Checks, chooseChecks, intentBytesOf, isChange, STAGING } from "../limits.ts";
+import { graceOf, issueReceipt, type CommitRequest, stateAfter, TOO_LATE } from "../request.ts";
 import { hasIntent, type IntentReads } from "./reads.ts";
 import { type Resolver, STILL_LOCKED } from "./resolver.ts";
 
-export const TOO_LATE: CommitOutcome = {
-  status: "not-applied",
-  code: "BUSY",
-  message: "the transaction was not ready in time; it was not applied and never will be; repeat it",
-};
 const NOT_PLACED = {
   status: "not-applied",
   code: "NOQUORUM",
   message: "the replicas of a key did not answer in time; the transaction was not applied and never will be; repeat it",
 } as const;
 
-export interface Request {
-  readonly branches: readonly Branch[];
-  readonly primary: Change;
-  readonly writer: Writer;
-  readonly deadlineTick: number;
-  readonly done: (outcome: CommitOutcome) => void;
-  readonly terms: Terms;
-}
-
-export interface Attempt extends Request {
+export interface IntentCommit extends CommitRequest {
   readonly transaction: Transaction;
   readonly beganTick: number;
   readonly checks: Checks;
@@ -84,12 +63,6 @@ export interface Attempt extends Request {
   isConfirmed: boolean;
 }
 
-export function stateAfter({ base, next }: Branch, position = base.position): KeyState {
-  if (next === "unchanged")
-    return position === base.position ? base : { content: base.content, stamp: base.stamp, position };
-  return { content: next, stamp: base.stamp + 1, position };
-}
-
 function absentAt({ stamp, position }: Pick<KeyState, "stamp" | "position">): KeyState {
   return { content: null, stamp, position };
 }
@@ -97,27 +70,27 @@ function absentAt({ stamp, position }: Pick<KeyState, "stamp" | "position">): Ke
 const NEVER_WRITTEN = absentAt({ stamp: 0, position: 0 });
 
 /** The intent of the branch is certainly not placed. */
-function onFailed({ hindered, lost, transaction }: Attempt, branch: Branch): void {
+function onFailed({ hindered, lost, transaction }: IntentCommit, branch: Branch): void {
   if (branch.isBlind === true && branch.isClaimed !== true && branch.key !== transaction.primary) hindered.push(branch);
   else lost.push(branch.key);
 }
 
 /** An attempt that loses is repeated, but one that is late is refused. So waits end after half of its time. */
-function lastWaitTick({ beganTick, deadlineTick }: Attempt): number {
+function lastWaitTick({ beganTick, deadlineTick }: IntentCommit): number {
   return (beganTick + deadlineTick) / 2;
 }
 
 /** Another node can commit a staged transaction at any time, so a later round of checks would prove nothing. */
-function mayRecheck({ checks }: Attempt): boolean {
+function mayRecheck({ checks }: IntentCommit): boolean {
   return checks.holdsPrimary && checks !== STAGING;
 }
 
 /** An intent of a staged attempt is on a higher stamp than the roster names, so no other node can commit it (T23). */
-function hasLeftRoster({ held, rebased }: Attempt): boolean {
+function hasLeftRoster({ held, rebased }: IntentCommit): boolean {
   return rebased !== null && held.some(({ key, base }) => (rebased.get(key)?.base.stamp ?? 0) > base.stamp);
 }
 
-function intentOf(attempt: Attempt, branch: Branch): ChangeOperation & Purposed {
+function intentOf(attempt: IntentCommit, branch: Branch): ChangeOperation & Purposed {
   const { transaction, writer, checks, held, primary, named } = attempt;
   const { purpose } = attempt.terms;
   const { key, base, next } = branch;
@@ -136,23 +109,7 @@ function intentOf(attempt: Attempt, branch: Branch): ChangeOperation & Purposed 
   };
 }
 
-/** It grows with the age of the calls, so that slow attempts are not aborted again and again. */
-export function graceOf({ branches, primary, writer }: Request, host: TransactionHost): number {
-  const bytes = sumOf(branches, (branch) => intentBytesOf(branch) + branch.key.length + primary.key.length);
-  const workMs = branches.length / GRACE.keysPerMs + bytes / GRACE.bytesPerMs;
-  const ageMs = Math.max(0, host.wallMs() - writer.sinceMs);
-  const graceMs = GRACE.retryTimeouts * host.retryTimeoutTicks() + Math.min(ageMs, host.requestTicks / 4) + workMs;
-  return Math.ceil(Math.min(graceMs, host.requestTicks));
-}
-
-/** Any past stamp of the witness is safe, and every key once had the stamp 0. */
-export function issueReceipt(host: TransactionHost, transaction: Transaction, { receipt }: Terms): void {
-  host.read(witnessOf(transaction), "past", (witness) => {
-    receipt?.onIssued({ transaction, witnessStamp: witness.status === "ok" ? witness.stamp : 0 });
-  });
-}
-
-export class Coordinator {
+export class IntentCoordinator {
   readonly #host: TransactionHost;
   readonly #resolver: Resolver;
   readonly #reads: IntentReads;
@@ -177,7 +134,7 @@ export class Coordinator {
     this.#resolver = resolver;
   }
 
-  begin(request: Request): void {
+  begin(request: CommitRequest): void {
     assert(request.branches.includes(request.primary), "the primary key is one of the transaction (T1)");
     const { terms } = request;
     const attempt = this.#newAttempt(request);
@@ -193,7 +150,7 @@ export class Coordinator {
   }
 
   /** Places all intents, and then checks the other keys. */
-  #confirm(attempt: Attempt, then: () => void): void {
+  #confirm(attempt: IntentCommit, then: () => void): void {
     const { branches, held, levels, checks, primary } = attempt;
     const lists = levels.flat().map((list): Branch => ({ ...list, base: NEVER_WRITTEN, needsOnlyAbsence: true }));
     const claimed = held.filter(({ isClaimed }) => isClaimed === true);
@@ -214,19 +171,19 @@ export class Coordinator {
   }
 
   /** An intent on another stamp than the roster names counts as missing for other nodes. Then only a decision commits. */
-  conclude(attempt: Attempt): void {
+  conclude(attempt: IntentCommit): void {
     if (attempt.rebased === null) this.finish(attempt, "staged");
     else this.decide(attempt);
   }
 
   /** A staged attempt that may have all its intents can be committed by any node, until it is revoked (T25). */
-  #giveUp(attempt: Attempt, outcome: CommitOutcome): void {
+  #giveUp(attempt: IntentCommit, outcome: CommitOutcome): void {
     const mayBeWhole = attempt.checks === STAGING && attempt.placed.length >= attempt.held.length;
     if (mayBeWhole && !hasLeftRoster(attempt)) this.revoke(attempt, outcome);
     else this.rollBack(attempt, outcome);
   }
 
-  revoke(attempt: Attempt, ifAborted: CommitOutcome): void {
+  revoke(attempt: IntentCommit, ifAborted: CommitOutcome): void {
     const follow = (verdict: Verdict): void => {
       if (verdict !== "undecided" || this.#isLate(attempt) || this.#host.isClosing())
         this.#follow(attempt, verdict, ifAborted);
@@ -235,7 +192,7 @@ export class Coordinator {
     this.#resolver.abort(attempt.transaction, follow, "revoke");
   }
 
-  #newAttempt(request: Request): Attempt {
+  #newAttempt(request: CommitRequest): IntentCommit {
     const host = this.#host;
     const { primary, writer, deadlineTick, done, terms } = request;
     const { stamp, position } = primary.base;
@@ -280,13 +237,18 @@ export class Coordinator {
   }
 
   /** The reply of a guest is offered before any check, and could not be taken back. So its reads get intents (H3). */
-  stagedBranches({ branches, terms }: Request): readonly Branch[] {
+  stagedBranches({ branches, terms }: CommitRequest): readonly Branch[] {
     if (terms.receipt === undefined) return branches;
     return branches.map((branch) => (STAGING.isChecked(branch) ? { ...branch, role: undefined } : branch));
   }
 
   /** A small attempt tries the other keys after a loss too, so that the next one knows all keys that it has to claim. */
-  #forAll(attempt: Attempt, some: readonly Branch[], step: "place" | "placeAgain" | "check", then: () => void): void {
+  #forAll(
+    attempt: IntentCommit,
+    some: readonly Branch[],
+    step: "place" | "placeAgain" | "check",
+    then: () => void,
+  ): void {
     const isLarge = attempt.endAnnouncement !== null;
     mapWindowed(
       some,
@@ -319,7 +281,7 @@ export class Coordinator {
    * After its grace period, another node may have revoked a staged attempt. With all its intents, it would end in doubt if
    * its keys are forgotten meanwhile. While it lacks one, it has certainly lost.
    */
-  #mayWait(attempt: Attempt): boolean {
+  #mayWait(attempt: IntentCommit): boolean {
     const { checks, beganTick, transaction, waitsLeft, lost } = attempt;
     const tick = this.#host.clock.tick();
     if (checks === STAGING && tick >= beganTick + transaction.graceMs) return false;
@@ -327,7 +289,7 @@ export class Coordinator {
   }
 
   /** Keys that were absent at different times may never have been absent together. So a whole round must pass (T18). */
-  #checkAll(attempt: Attempt, checked: readonly Branch[], round: number, then: () => void): void {
+  #checkAll(attempt: IntentCommit, checked: readonly Branch[], round: number, then: () => void): void {
     attempt.mustRecheck = false;
     const next = (): void => (attempt.mustRecheck ? this.#checkAll(attempt, checked, round + 1, then) : then());
     if (round > MAX_CHECK_ROUNDS) this.#forAll(attempt, checked, "place", next);
@@ -335,7 +297,7 @@ export class Coordinator {
   }
 
   /** Checks the keys together, and then one by one those that this has not confirmed (P39). */
-  checkMany(attempt: Attempt, checked: readonly Branch[], then: () => void): void {
+  checkMany(attempt: IntentCommit, checked: readonly Branch[], then: () => void): void {
     const checkFrom = (from: number): void => {
       const some = checked.slice(from, from + CHECKED_AT_ONCE);
       if (some.length === 0) {
@@ -355,7 +317,7 @@ export class Coordinator {
   }
 
   /** All intents are chosen. If the key still has its stamp, it had its value when this round began (T17, T18). */
-  check(attempt: Attempt, branch: Branch, done: () => void): void {
+  check(attempt: IntentCommit, branch: Branch, done: () => void): void {
     const { key, base, needsOnlyAbsence } = branch;
     const judge = (now: ReadOutcome): void => {
       if (now === STILL_LOCKED) attempt.lost.push(key);
@@ -374,15 +336,15 @@ export class Coordinator {
   }
 
   /** A write can wait for free space for most of a request's time. A staged attempt that is late ends in doubt (D12). */
-  #hasTimeForWrite({ checks, deadlineTick }: Attempt): boolean {
+  #hasTimeForWrite({ checks, deadlineTick }: IntentCommit): boolean {
     return checks !== STAGING || this.#host.clock.tick() + this.#host.requestTicks * SHARE_FOR_WRITE < deadlineTick;
   }
 
-  #isLate({ deadlineTick }: Attempt): boolean {
+  #isLate({ deadlineTick }: IntentCommit): boolean {
     return this.#host.clock.tick() >= deadlineTick;
   }
 
-  place(attempt: Attempt, branch: Branch, done: () => void): void {
+  place(attempt: IntentCommit, branch: Branch, done: () => void): void {
     const { key } = branch;
     // The transaction names the stamp of its primary key.
     const mayRebase = branch.needsOnlyAbsence === true && key !== attempt.transaction.primary;
@@ -409,7 +371,7 @@ export class Coordinator {
   }
 
   /** Collections raise the stamps of absent keys. An attempt on many of them would otherwise lose again and again (T2). */
-  #rebase(attempt: Attempt, failed: Branch, done: () => void): void {
+  #rebase(attempt: IntentCommit, failed: Branch, done: () => void): void {
     const { key, next } = failed;
     this.#host.read(key, "strong", (now) => {
       if (now.status !== "ok" || now.found) {
@@ -424,7 +386,7 @@ export class Coordinator {
   }
 
   /** Waits until the key has no intent, and takes its state then as the base (T22). */
-  placeAgain(attempt: Attempt, failed: Branch, done: () => void): void {
+  placeAgain(attempt: IntentCommit, failed: Branch, done: () => void): void {
     const { key } = failed;
     const untilTick = Math.min(this.#host.clock.tick() + attempt.transaction.graceMs / 2, lastWaitTick(attempt));
     this.#resolver.drain(key, untilTick, (now) => {
@@ -446,7 +408,7 @@ export class Coordinator {
   }
 
   /** All intents are chosen. The transaction is committed when this write is (T3). */
-  decide(attempt: Attempt): void {
+  decide(attempt: IntentCommit): void {
     const { named, primary, transaction, writer } = attempt;
     const { purpose } = attempt.terms;
     const finished = this.#finished.take(primary.key);
@@ -471,7 +433,7 @@ export class Coordinator {
     );
   }
 
-  #follow(attempt: Attempt, verdict: Verdict, ifAborted: CommitOutcome): void {
+  #follow(attempt: IntentCommit, verdict: Verdict, ifAborted: CommitOutcome): void {
     if (verdict !== "committed") attempt.endAnnouncement?.();
     if (verdict === "committed") this.#checkLate(attempt, (staleKeys) => this.finish(attempt, "decided", staleKeys));
     else if (verdict === "aborted") this.rollBack(attempt, ifAborted);
@@ -483,10 +445,10 @@ export class Coordinator {
    * Another node may have committed a staged attempt before its checks. A key that still has its stamp had it then too (T25).
    * After a refusal, a check might outlast the call, whose writes stand.
    */
-  #checkLate(attempt: Attempt, done: (staleKeys: readonly Key[]) => void): void {
+  #checkLate(attempt: IntentCommit, done: (staleKeys: readonly Key[]) => void): void {
     const open = attempt.isConfirmed ? [] : attempt.branches.filter(STAGING.isChecked);
     const checkOne = (branch: Branch, end: (hasPassed: boolean) => void): void => {
-      const own: Attempt = { ...attempt, lost: [] };
+      const own: IntentCommit = { ...attempt, lost: [] };
       this.check(own, branch, () => end(own.lost.length === 0 && own.refusal === null));
     };
     const report = (passed: readonly boolean[]): void =>
@@ -496,7 +458,7 @@ export class Coordinator {
   }
 
   /** Another node may have finished the transaction and dropped its record. Then all changed keys have new stamps (T4). */
-  #explainOver(attempt: Attempt, ifAborted: CommitOutcome): void {
+  #explainOver(attempt: IntentCommit, ifAborted: CommitOutcome): void {
     const { branches, primary, done } = attempt;
     const witness = branches.find((branch) => branch !== primary && isChange(branch));
     if (witness === undefined) {
@@ -511,7 +473,7 @@ export class Coordinator {
   }
 
   /** The transaction can never commit, because it lacks an intent, or its decision was not sent or has failed. */
-  rollBack({ transaction: { id }, placed, done, endAnnouncement }: Attempt, outcome: CommitOutcome): void {
+  rollBack({ transaction: { id }, placed, done, endAnnouncement }: IntentCommit, outcome: CommitOutcome): void {
     this.#resolver.remember(id, "aborted");
     this.#resolver.resolveAll(id, placed, "aborted", () => undefined);
     endAnnouncement?.();
@@ -519,7 +481,7 @@ export class Coordinator {
   }
 
   /** The writes that end the intents leave before the node's next transaction, or with it (T14, T19). */
-  finish(attempt: Attempt, state: "decided" | "staged", staleKeys: readonly Key[] = []): void {
+  finish(attempt: IntentCommit, state: "decided" | "staged", staleKeys: readonly Key[] = []): void {
     const { transaction, branches, positions, rebased, terms, named, placed, beganTick, done } = attempt;
     const { id, primary } = transaction;
     this.#resolver.remember(id, "committed");
@@ -537,7 +499,7 @@ export class Coordinator {
     const keys = placed.filter((key) => key !== primary && !isList(key));
     if (state === "decided" && (keys.length > RESOLVED_AT_ONCE || hasLongNames(keys)))
       this.#resolver.resolveAll(id, keys, "committed", onEnded);
-    else this.#resolutions.add(new Ending(id, primary, keys, onEnded), this.#host.clock.tick() - beganTick, state);
+    else this.#resolutions.add(new OpenIntents(id, primary, keys, onEnded), this.#host.clock.tick() - beganTick, state);
     done({
       status: "ok",
       states: branches.map((branch) => stateAfter(rebased?.get(branch.key) ?? branch, positions.get(branch.key))),
@@ -546,7 +508,7 @@ export class Coordinator {
   }
 
   /** Each list ends after those that it names. If a write fails, the sweep does the rest. */
-  #endLists(id: string, [lowest, ...higher]: Attempt["levels"], then: () => void): void {
+  #endLists(id: string, [lowest, ...higher]: IntentCommit["levels"], then: () => void): void {
     if (lowest === undefined) then();
     else {
       const keys = lowest.map(({ key }) => key);

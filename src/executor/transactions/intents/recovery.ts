@@ -9,7 +9,7 @@ import { mapWindowed, type TransactionHost } from "../host.ts";
 /** "committed": the key has a record of the transaction. "unknown": it has not answered. */
 type Finding = "present" | "committed" | "prevented" | "unknown";
 
-export class Recovery {
+export class StagedRecovery {
   readonly #host: TransactionHost;
   /** By id. All readers of a transaction's keys share one recovery. */
   readonly #waiting = new Map<string, (() => void)[]>();

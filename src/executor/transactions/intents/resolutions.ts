@@ -14,7 +14,7 @@ import type { FinishedRecords } from "../finished-records.ts";
 import { isDecided, type TransactionHost } from "../host.ts";
 
 /** A committed transaction that has intents left. */
-export class Ending {
+export class OpenIntents {
   readonly id: string;
   readonly primary: Key;
   /** The other keys with intents. */
@@ -28,7 +28,7 @@ export class Ending {
   /** The keys that may have a record, because their intents were resolved before the decision. */
   readonly early: Key[] = [];
 
-  constructor(id: string, primary: Key, keys: readonly Key[], done: Ending["done"]) {
+  constructor(id: string, primary: Key, keys: readonly Key[], done: OpenIntents["done"]) {
     this.id = id;
     this.primary = primary;
     this.keys = keys;
@@ -40,8 +40,8 @@ export class Ending {
 export class Resolutions {
   readonly #host: TransactionHost;
   readonly #finished: FinishedRecords;
-  #waiting = new Map<Key, Ending>();
-  readonly #held = new Map<Key, Ending>();
+  #waiting = new Map<Key, OpenIntents>();
+  readonly #held = new Map<Key, OpenIntents>();
   #timer: TimerHandle | null = null;
   /** Until this tick, a write counts as following the last commit. 0: one has followed, or that time is over. */
   #followsUntilTick = 0;
@@ -54,7 +54,7 @@ export class Resolutions {
   }
 
   /** A transaction has committed. "decided": its primary key has the record. */
-  add(ending: Ending, tookTicks: number, state: "decided" | "staged"): void {
+  add(ending: OpenIntents, tookTicks: number, state: "decided" | "staged"): void {
     const { least, most } = RESOLUTION_WAIT_TICKS;
     this.#waitTicks = Math.min(Math.max(least, tookTicks), most);
     this.#noteSeries("commit");
@@ -78,7 +78,7 @@ export class Resolutions {
     this.#followsUntilTick = event === "commit" ? tick + this.#waitTicks : 0;
   }
 
-  readonly #wait = (key: Key, ending: Ending): void => {
+  readonly #wait = (key: Key, ending: OpenIntents): void => {
     const earlier = this.#waiting.get(key);
     if (earlier !== undefined) this.#send(key, earlier);
     this.#waiting.set(key, ending);
@@ -122,7 +122,7 @@ export class Resolutions {
   }
 
   /** True if a resolution of the key must leave a record. Without it, the intent would look like one that is missing. */
-  noteEarly(key: Key, ending: Ending): boolean {
+  noteEarly(key: Key, ending: OpenIntents): boolean {
     const isEarly = !ending.isDecided && key !== ending.primary;
     if (isEarly) ending.early.push(key);
     return isEarly;
@@ -149,13 +149,13 @@ export class Resolutions {
     for (const [key, ending] of waiting) this.#send(key, ending);
   }
 
-  #take(from: Map<Key, Ending>, key: Key): Ending | undefined {
+  #take(from: Map<Key, OpenIntents>, key: Key): OpenIntents | undefined {
     const ending = from.size === 0 ? undefined : from.get(key);
     if (ending !== undefined) from.delete(key);
     return ending;
   }
 
-  #send(key: Key, ending: Ending): void {
+  #send(key: Key, ending: OpenIntents): void {
     const { id } = ending;
     this.#host.write(
       key,
@@ -164,12 +164,12 @@ export class Resolutions {
     );
   }
 
-  #onOutcome(key: Key, ending: Ending, isEnded: boolean): void {
+  #onOutcome(key: Key, ending: OpenIntents, isEnded: boolean): void {
     this.#onResolved(key, ending, isEnded, this.#unhold);
     if (key === ending.primary) this.#schedule();
   }
 
-  readonly #unhold = (key: Key, ending: Ending): void => {
+  readonly #unhold = (key: Key, ending: OpenIntents): void => {
     if (this.#held.get(key) !== ending) return;
     this.#held.delete(key);
     if (ending.isDecided) this.#wait(key, ending);
@@ -177,7 +177,7 @@ export class Resolutions {
   };
 
   /** After the primary key, `next` gets each of the other ones. */
-  #onResolved(key: Key, ending: Ending, isEnded: boolean, next: (key: Key, ending: Ending) => void): void {
+  #onResolved(key: Key, ending: OpenIntents, isEnded: boolean, next: (key: Key, ending: OpenIntents) => void): void {
     ending.areEnded &&= isEnded;
     if (key === ending.primary) {
       ending.isDecided = isEnded;

@@ -21,7 +21,7 @@ import {
 import { RESOLVED_AT_ONCE } from "../../tuning.ts";
 import { isList, isWitness, RAISE_STAMP, witnessOf } from "../hidden-keys.ts";
 import type { LargeAttempts } from "./large-attempts.ts";
-import { Recovery } from "./recovery.ts";
+import { StagedRecovery } from "./recovery.ts";
 import { hasLongNames, isDecided, mapWindowed, pause, type TransactionHost, windowFor } from "../host.ts";
 
 export type Refused = Extract<ReadOutcome, { readonly status: "refused" }>;
@@ -44,7 +44,7 @@ export class Resolver {
   readonly #host: TransactionHost;
   readonly #figures: TransactionFigures;
   readonly #large: LargeAttempts;
-  readonly #recovery: Recovery;
+  readonly #recovery: StagedRecovery;
   readonly #verdicts = new Generations<string, Verdict>();
   readonly #firstSeenTicks = new Generations<string, number>();
 
@@ -52,7 +52,7 @@ export class Resolver {
     this.#large = large;
     this.#host = host;
     this.#figures = figures;
-    this.#recovery = new Recovery(host);
+    this.#recovery = new StagedRecovery(host);
   }
 
   /** A decision never changes, so it saves later reads of the primary key. */

@@ -20,7 +20,7 @@ export type ListPinned = (done: (pinned: readonly PinnedKey[]) => void) => void;
 
 const PAUSE_TICKS = 1000;
 
-export class Sweep {
+export class PinnedSweep {
   readonly #host: TransactionHost;
   readonly #resolver: Resolver;
   readonly #figures: TransactionFigures;

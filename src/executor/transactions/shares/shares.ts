@@ -15,7 +15,7 @@ import {
 import { BY_SHARES, packKeys, type Transaction, type Verdict } from "../../../values/transaction-fields.ts";
 import { IN_ORDER_TICKS, SHARE_FOR_PLACING } from "../../tuning.ts";
 import { type Branch, type CommitOutcome, DECLINED, WITHDRAWN } from "../commits.ts";
-import { graceOf, issueReceipt, type Request } from "../intents/coordinator.ts";
+import { graceOf, issueReceipt, type CommitRequest } from "../request.ts";
 import type { FinishedRecords } from "../finished-records.ts";
 import { LENGTH_BYTES, witnessOf } from "../hidden-keys.ts";
 import { mapWindowed, type TransactionHost } from "../host.ts";
@@ -32,7 +32,7 @@ export interface Portion {
 }
 
 export interface SharedCommit {
-  readonly request: Request;
+  readonly request: CommitRequest;
   readonly transaction: Transaction;
   /** By rising groups. */
   readonly shares: readonly Portion[];
@@ -80,7 +80,7 @@ export class Shares {
     return areFit && nameBytes <= host.options.recordBytes ? groups.sort((a, b) => a - b) : null;
   }
 
-  begin(given: Omit<Request, "primary">): void {
+  begin(given: Omit<CommitRequest, "primary">): void {
     const { host } = this.#parts;
     const shares = portionsOf(given.branches, host);
     const deciding = shares.pop();

@@ -24,7 +24,7 @@ import { whenShed } from "./probes.ts";
 import { messageDuringPartition, pipelineOfLeavingClient, readsBesideTransactions } from "./scenarios.ts";
 import { PendingReply } from "../../../../src/server/connection/pending-reply.ts";
 import { Pipeline } from "../../../../src/server/connection/pipeline.ts";
-import { Coordinator } from "../../../../src/executor/transactions/intents/coordinator.ts";
+import { IntentCoordinator } from "../../../../src/executor/transactions/intents/coordinator.ts";
 import { IntentReads } from "../../../../src/executor/transactions/intents/reads.ts";
 import { Transactions } from "../../../../src/executor/transactions/transactions.ts";
 import { INTENTS } from "../transactions/tuning.ts";
@@ -200,7 +200,7 @@ export const CONNECTION_MUTANTS: readonly NodesMutant[] = [
     name: "look-is-not-checked",
     rule: "T17",
     plan: BUSY_WITH_INTENTS,
-    apply: around(Coordinator, "checkMany", (_check, [, , done]) => done()),
+    apply: around(IntentCoordinator, "checkMany", (_check, [, , done]) => done()),
   },
   {
     name: "read-passes-holding-intent",

@@ -6,13 +6,13 @@ import { countVotes, majorityOf } from "../../../../src/paxos/quorum.ts";
 import type { Input } from "../../../../src/paxos/step.ts";
 import { Gate } from "../../../../src/replica/gate/gate.ts";
 import { Admission } from "../../../../src/replica/joint/admission.ts";
-import { Coordinator } from "../../../../src/replica/joint/coordinator.ts";
+import { JointCoordinator } from "../../../../src/replica/joint/coordinator.ts";
 import { HeldKeys } from "../../../../src/replica/joint/held-keys.ts";
 import { Holds } from "../../../../src/replica/joint/holds.ts";
 import { JointCommits } from "../../../../src/replica/joint/joint-commits.ts";
 import { KeyViews } from "../../../../src/replica/joint/key-views.ts";
 import { Ledger } from "../../../../src/replica/joint/ledger.ts";
-import { type Finding, Recovery } from "../../../../src/replica/joint/recovery.ts";
+import { type Finding, JointRecovery } from "../../../../src/replica/joint/recovery.ts";
 import { hasEnded, type Stage } from "../../../../src/replica/joint/stage.ts";
 import { Verdicts } from "../../../../src/replica/joint/verdicts.ts";
 import type { KeyPart } from "../../../../src/replica/loop/instance-table.ts";
@@ -79,13 +79,13 @@ function freezesBesideHold(isKind: (part: KeyPart) => boolean): Apply {
 }
 
 function needsNoRegister(least: (replicas: number) => number): Apply {
-  return around(Coordinator, "isUnanimous", (_real, [{ holders, stage, commit }]) => {
+  return around(JointCoordinator, "isUnanimous", (_real, [{ holders, stage, commit }]) => {
     return countVotes(holders) >= least(commit.losses.length) && stage !== "aborting";
   });
 }
 
 function recoveryMistakes(real: Finding, taken: Finding): Apply {
-  return around(Recovery, "onTestimony", (onTestimony, given) => {
+  return around(JointRecovery, "onTestimony", (onTestimony, given) => {
     const finding = onTestimony(...given);
     return finding === real ? taken : finding;
   });
@@ -195,13 +195,13 @@ const ROWS: readonly (readonly [name: string, rule: string, scenario: () => stri
     "unanimous-after-abort",
     "J3",
     scenes.refusedThenHeld,
-    around(Coordinator, "isUnanimous", (isUnanimous, [round]) => isUnanimous({ ...round, stage: "collecting" })),
+    around(JointCoordinator, "isUnanimous", (isUnanimous, [round]) => isUnanimous({ ...round, stage: "collecting" })),
   ],
   [
     "commits-by-minority",
     "J3",
     scenes.overtaken(B, BOTH, "lost"),
-    around(Coordinator, "hasEnoughHolders", (_real, [{ holders }]) => holders !== 0),
+    around(JointCoordinator, "hasEnoughHolders", (_real, [{ holders }]) => holders !== 0),
   ],
   ["abort-needs-no-register", "J3", scenes.plainRead, ignoresRegister("abort")],
   ["commit-overrules-register", "J3", scenes.holdAfterInquiry, ignoresRegister("commit")],
@@ -213,7 +213,7 @@ const ROWS: readonly (readonly [name: string, rule: string, scenario: () => stri
     "releases-by-time",
     "J5",
     scenes.plainRead,
-    withOwnVerdict((decide) => around(Recovery, "ask", (_real, [commit]) => decide(commit, "abort"))),
+    withOwnVerdict((decide) => around(JointRecovery, "ask", (_real, [commit]) => decide(commit, "abort"))),
   ],
   ["behind-holder-skips-entry", "J5", scenes.holderWithoutBase, skipsEntriesWithoutBase],
   ["applies-below-chosen", "J5", scenes.heldAgain, during(Holds, "write", seesUnwrittenKeys)],
@@ -234,9 +234,9 @@ const ROWS: readonly (readonly [name: string, rule: string, scenario: () => stri
   ],
   ["ignores-mark", "J6", scenes.holdAfterEnd, around(Ledger, "mayAdd", () => true)],
   ["prunes-unfinished", "J6", scenes.laterVerdict, around(Verdicts, "unfinished", () => [])],
-  ["lost-disk-testifies", "J7", scenes.witnessWithoutDisk, around(Recovery, "mayHaveForgotten", () => false)],
-  ["copy-testifies", "J4", scenes.witnessOnCopy, around(Recovery, "mayDeny", () => true)],
-  ["copy-recovers", "P30", scenes.holderOnCopy, around(Recovery, "mayPropose", () => true)],
+  ["lost-disk-testifies", "J7", scenes.witnessWithoutDisk, around(JointRecovery, "mayHaveForgotten", () => false)],
+  ["copy-testifies", "J4", scenes.witnessOnCopy, around(JointRecovery, "mayDeny", () => true)],
+  ["copy-recovers", "P30", scenes.holderOnCopy, around(JointRecovery, "mayPropose", () => true)],
   [
     "learner-holds",
     "J7",
@@ -250,7 +250,12 @@ const ROWS: readonly (readonly [name: string, rule: string, scenario: () => stri
   ["poll-passes-hold", "J7", scenes.pollBesideHold, pollAwaitsOnly()],
   ["poll-passes-unflushed", "J7", scenes.pollBeforeFlush, pollAwaitsOnly("held", "decided")],
   ["poll-passes-unsettled", "J7", scenes.heldAgainAfterPoll, pollAwaitsOnly("held", "decided", "released")],
-  ["non-member-cannot-tell", "J7", scenes.witnessWasNoMember, around(Recovery, "credit", (_real, [, , said]) => said)],
+  [
+    "non-member-cannot-tell",
+    "J7",
+    scenes.witnessWasNoMember,
+    around(JointRecovery, "credit", (_real, [, , said]) => said),
+  ],
   [
     "lone-batch-divided",
     "J9",
@@ -268,5 +273,5 @@ export const JOINT_MUTANTS: readonly NodesMutant[] = [
   // Aimed crashes have to find this one without a scene.
   { name: "joint-undoes-deletion", rule: "F19", apply: writesWhileFrozen },
   // So do the copies of copied-files.ts.
-  { name: "joint-copy-testifies-at-random", rule: "P30", apply: around(Recovery, "mayDeny", () => true) },
+  { name: "joint-copy-testifies-at-random", rule: "P30", apply: around(JointRecovery, "mayDeny", () => true) },
 ];

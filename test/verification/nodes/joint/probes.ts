@@ -1,11 +1,11 @@
 /** Watches all joint commits of a run, and disturbs their messages: connections alone neither repeat nor reorder any. */
 import type { Commit, Verdict } from "../../../../src/codec/joint.ts";
 import { countVotes } from "../../../../src/paxos/quorum.ts";
-import { Coordinator } from "../../../../src/replica/joint/coordinator.ts";
+import { JointCoordinator } from "../../../../src/replica/joint/coordinator.ts";
 import { Holds } from "../../../../src/replica/joint/holds.ts";
 import { JointCommits } from "../../../../src/replica/joint/joint-commits.ts";
 import { nameOf } from "../../../../src/replica/joint/ledger.ts";
-import { Recovery } from "../../../../src/replica/joint/recovery.ts";
+import { JointRecovery } from "../../../../src/replica/joint/recovery.ts";
 import { TurnLoop } from "../../../../src/replica/loop/turn.ts";
 import { oneOf } from "../../draw.ts";
 import { around } from "../../swarm/mutants/replaced.ts";
@@ -46,7 +46,7 @@ export function checkVerdicts(world: Pick<World, "report" | "count" | "log">): (
       note(hold.commit, verdict);
       release(hold, changes);
     }),
-    around(Coordinator, "onVerdict", (onVerdict, [round, verdict]) => {
+    around(JointCoordinator, "onVerdict", (onVerdict, [round, verdict]) => {
       note(round.commit, verdict);
       world.count(
         verdict === "abort"
@@ -57,11 +57,11 @@ export function checkVerdicts(world: Pick<World, "report" | "count" | "log">): (
       );
       return onVerdict(round, verdict);
     }),
-    around(Coordinator, "answer", (answer, [proposal, outcome]) => {
+    around(JointCoordinator, "answer", (answer, [proposal, outcome]) => {
       if (outcome.status === "declined") world.count("declined commits");
       return answer(proposal, outcome);
     }),
-    around(Recovery, "onTestimony", (onTestimony, [inquiry, from, testimony]) => {
+    around(JointRecovery, "onTestimony", (onTestimony, [inquiry, from, testimony]) => {
       const finding = onTestimony(inquiry, from, testimony);
       world.count(`testimony ${testimony}`);
       if (finding !== null) world.count(`recovered ${finding}`);

@@ -4,9 +4,9 @@ import { isChange } from "../../../../src/executor/transactions/limits.ts";
 import { Shares } from "../../../../src/executor/transactions/shares/shares.ts";
 import { Transactions } from "../../../../src/executor/transactions/transactions.ts";
 import { countVotes } from "../../../../src/paxos/quorum.ts";
-import { Coordinator } from "../../../../src/replica/joint/coordinator.ts";
+import { JointCoordinator } from "../../../../src/replica/joint/coordinator.ts";
 import { Holds } from "../../../../src/replica/joint/holds.ts";
-import { Recovery } from "../../../../src/replica/joint/recovery.ts";
+import { JointRecovery } from "../../../../src/replica/joint/recovery.ts";
 import { compacted } from "../../../../src/replica/joint/verdict-runs.ts";
 import { Verdicts } from "../../../../src/replica/joint/verdicts.ts";
 import { around } from "../../swarm/mutants/replaced.ts";
@@ -28,7 +28,7 @@ const writesNoReadIntent = around(Holds, "commit", (commit, [hold]) => {
 });
 
 const isPlacedAtMajority = around(
-  Coordinator,
+  JointCoordinator,
   "isUnanimous",
   (isUnanimous, [round]) => isUnanimous(round) || (round.commit.intents !== null && countVotes(round.holders) >= 2),
 );
@@ -51,8 +51,13 @@ const ROWS: readonly (readonly [name: string, rule: string, scenario: () => stri
   ["needs-no-register", "G2", scenes.lateWord, ignoresRegister("commit")],
   ["abort-overrules-sure", "G2", scenes.heldByMajority, around(Verdicts, "afterSure", (_real, [verdict]) => verdict)],
   ["placed-at-majority", "G3", scenes.heldByMajority, isPlacedAtMajority],
-  ["recovery-commits", "G3", scenes.deathBeforeDecision, around(Recovery, "verdictFor", (_real, [, found]) => found)],
-  ["recovery-aborts", "G3", scenes.lostWord, around(Recovery, "verdictFor", () => "abort" as const)],
+  [
+    "recovery-commits",
+    "G3",
+    scenes.deathBeforeDecision,
+    around(JointRecovery, "verdictFor", (_real, [, found]) => found),
+  ],
+  ["recovery-aborts", "G3", scenes.lostWord, around(JointRecovery, "verdictFor", () => "abort" as const)],
   ["decides-before-placed", "G4", scenes.lostShare, decidesBeforePlaced],
   [
     "takes-over-for-abort",
@@ -62,7 +67,7 @@ const ROWS: readonly (readonly [name: string, rule: string, scenario: () => stri
   ],
   ["ends-before-decision", "G5", scenes.lostDecision, endsBeforeDecision],
   ["drops-record-while-held", "G6", scenes.lostWord, around(Shares, "endShares", (_real, [, , onEnded]) => onEnded())],
-  ["keeps-no-answer", "G8", scenes.lostAnswer, around(Coordinator, "keepAnswer", (_real, [commit]) => commit)],
+  ["keeps-no-answer", "G8", scenes.lostAnswer, around(JointCoordinator, "keepAnswer", (_real, [commit]) => commit)],
   [
     "register-has-gaps",
     "J6",

@@ -3,10 +3,10 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import { userKey } from "../../../../src/base/key.ts";
 import { OverwriteCommit } from "../../../../src/executor/overwrites.ts";
-import { Coordinator } from "../../../../src/executor/transactions/intents/coordinator.ts";
+import { IntentCoordinator } from "../../../../src/executor/transactions/intents/coordinator.ts";
 import { Resolver } from "../../../../src/executor/transactions/intents/resolver.ts";
 import { Shares } from "../../../../src/executor/transactions/shares/shares.ts";
-import { Coordinator as JointCoordinator, type Round } from "../../../../src/replica/joint/coordinator.ts";
+import { JointCoordinator, type Round } from "../../../../src/replica/joint/coordinator.ts";
 import type { NodesOptions } from "../../../../src/sim/nodes.ts";
 import type { Keyspace } from "../../../../src/values/keyspace.ts";
 import { engineMedium } from "../../swarm/engine-medium.ts";
@@ -26,7 +26,7 @@ interface Counts {
 
 function withServers(play: (scene: ShareScene, counts: Counts) => void, nodes = 6, options?: Partial<NodesOptions>) {
   const counts = { withIntents: 0, byShares: 0 };
-  const countIntents = around(Coordinator, "begin", (begin, given) => {
+  const countIntents = around(IntentCoordinator, "begin", (begin, given) => {
     counts.withIntents++;
     begin(...given);
   });
@@ -312,7 +312,7 @@ it("a holder gives the answer of no try but the one that has committed (G8)", ()
 it("a commit of many long names has only few intents under way, so that their rounds end in time", () => {
   withServers((scene) => {
     let [open, most] = [0, 0];
-    const countOpen = around(Coordinator, "place", (place, [attempt, branch, done]) => {
+    const countOpen = around(IntentCoordinator, "place", (place, [attempt, branch, done]) => {
       most = Math.max(most, ++open);
       place(attempt, branch, () => (open--, done()));
     });

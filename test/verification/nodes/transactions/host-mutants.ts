@@ -2,7 +2,7 @@
 import { AttemptCommit } from "../../../../src/executor/attempt-commit.ts";
 import { Guest, Offers } from "../../../../src/executor/hosts/guest.ts";
 import { Trip, Trips } from "../../../../src/executor/hosts/trips.ts";
-import { Coordinator } from "../../../../src/executor/transactions/intents/coordinator.ts";
+import { IntentCoordinator } from "../../../../src/executor/transactions/intents/coordinator.ts";
 import { Resolver } from "../../../../src/executor/transactions/intents/resolver.ts";
 import { around } from "../../swarm/mutants/replaced.ts";
 import type { NodesMutant } from "../profile.ts";
@@ -94,7 +94,7 @@ const BY_NAME: Record<string, readonly [rule: string, apply: NodesMutant["apply"
   "host-decides-unconfirmed": ["H3", around(Offers, "whenAnswered", (_when, [then]) => then()), offerIsLost],
   "host-keeps-no-record-for-one-key": [
     "H3",
-    around(Coordinator, "decide", (decide, [attempt]) => decide({ ...attempt, named: [] })),
+    around(IntentCoordinator, "decide", (decide, [attempt]) => decide({ ...attempt, named: [] })),
     doneIsLost,
   ],
   "host-takes-any-confirmation": [

@@ -1,13 +1,14 @@
 /** Each mutant breaks one rule of docs/internals/transactions.md in the real code. */
 import type { Key } from "../../../../src/base/key.ts";
 import type { Loaded } from "../../../../src/executor/transactions/commits.ts";
-import { Coordinator, stateAfter } from "../../../../src/executor/transactions/intents/coordinator.ts";
+import { IntentCoordinator } from "../../../../src/executor/transactions/intents/coordinator.ts";
+import { stateAfter } from "../../../../src/executor/transactions/request.ts";
 import { type IfHeld, IntentReads } from "../../../../src/executor/transactions/intents/reads.ts";
 import { Resolutions } from "../../../../src/executor/transactions/intents/resolutions.ts";
 import { Resolver } from "../../../../src/executor/transactions/intents/resolver.ts";
-import { Sweep } from "../../../../src/executor/transactions/intents/sweep.ts";
+import { PinnedSweep } from "../../../../src/executor/transactions/intents/sweep.ts";
 import { Transactions } from "../../../../src/executor/transactions/transactions.ts";
-import { Draft } from "../../../../src/values/draft.ts";
+import { EntryDraft } from "../../../../src/values/draft.ts";
 import type { AnyOperation } from "../../../../src/values/operation.ts";
 import { intendedOf, type Verdict } from "../../../../src/values/transaction-fields.ts";
 import { around } from "../../swarm/mutants/replaced.ts";
@@ -20,9 +21,9 @@ type Apply = NodesMutant["apply"];
 /** Changes an operation of this kind, or the key, just before the evaluation. */
 export function before<Kind extends AnyOperation["kind"]>(
   kind: Kind,
-  change: (operation: Extract<AnyOperation, { kind: Kind }>, draft: Draft) => AnyOperation,
+  change: (operation: Extract<AnyOperation, { kind: Kind }>, draft: EntryDraft) => AnyOperation,
 ): Apply {
-  return around(Draft, "apply", (apply, [operation], draft) => {
+  return around(EntryDraft, "apply", (apply, [operation], draft) => {
     const changed = <Some extends AnyOperation>(one: Some): Some =>
       (one.kind === kind ? change(one as unknown as Extract<AnyOperation, { kind: Kind }>, draft) : one) as Some;
     const isPlain = operation.kind !== "chain" || operation.id !== "";
@@ -30,7 +31,9 @@ export function before<Kind extends AnyOperation["kind"]>(
   });
 }
 
-export function without(fields: Partial<Draft["fields"]>): (operation: AnyOperation, draft: Draft) => AnyOperation {
+export function without(
+  fields: Partial<EntryDraft["fields"]>,
+): (operation: AnyOperation, draft: EntryDraft) => AnyOperation {
   return (operation, draft) => {
     draft.fields = { ...draft.fields, ...fields };
     return operation;
@@ -61,7 +64,7 @@ const BY_NAME: Record<string, readonly [rule: string, apply: Apply, scenario?: (
   ],
   "read-keys-without-intent": [
     "T1",
-    around(Coordinator, "place", (place, [attempt, branch, done]) =>
+    around(IntentCoordinator, "place", (place, [attempt, branch, done]) =>
       branch.next === "unchanged" ? done() : place(attempt, branch, done),
     ),
   ],
@@ -70,7 +73,7 @@ const BY_NAME: Record<string, readonly [rule: string, apply: Apply, scenario?: (
   "replace-over-intent": ["T2", before("replace", without({ intents: [] }))],
   "reply-before-decision": [
     "T3",
-    around(Coordinator, "decide", (decide, [attempt]) => {
+    around(IntentCoordinator, "decide", (decide, [attempt]) => {
       decide({ ...attempt, done: () => undefined });
       attempt.done({ status: "ok", states: attempt.branches.map((branch) => stateAfter(branch)) });
     }),
@@ -79,7 +82,7 @@ const BY_NAME: Record<string, readonly [rule: string, apply: Apply, scenario?: (
   "over-proves-abort": ["T4", abortMistakes("over", "aborted")],
   "secondary-keys-first": [
     "T5",
-    around(Coordinator, "decide", (decide, [attempt], coordinator) =>
+    around(IntentCoordinator, "decide", (decide, [attempt], coordinator) =>
       coordinator.finish({ ...attempt, done: () => decide(attempt) }, "decided"),
     ),
   ],
@@ -100,11 +103,11 @@ const BY_NAME: Record<string, readonly [rule: string, apply: Apply, scenario?: (
   "commit-ignores-barrier": ["T7", before("commit", without({ barrier: null }))],
   "barrier-dropped-early": [
     "T7",
-    around(Draft, "apply", (apply, [operation], draft) =>
+    around(EntryDraft, "apply", (apply, [operation], draft) =>
       apply(operation.kind === "commit" ? operation : without({ barrier: null })(operation, draft)),
     ),
   ],
-  "write-over-intent": ["T8", around(Draft, "blocksWrites", () => false)],
+  "write-over-intent": ["T8", around(EntryDraft, "blocksWrites", () => false)],
   "read-ignores-intent": ["T9", around(IntentReads, "complete", (_complete, [, found, done]) => done(found))],
   "read-returns-intent": [
     "T9",
@@ -132,18 +135,18 @@ const BY_NAME: Record<string, readonly [rule: string, apply: Apply, scenario?: (
       });
     }),
   ],
-  "no-sweep": ["T15", around(Sweep, "visit", (_visit, [, done]) => done(0))],
-  "checked-keys-not-read": ["T18", around(Coordinator, "checkMany", (_check, [, , done]) => done())],
+  "no-sweep": ["T15", around(PinnedSweep, "visit", (_visit, [, done]) => done(0))],
+  "checked-keys-not-read": ["T18", around(IntentCoordinator, "checkMany", (_check, [, , done]) => done())],
   "checked-primary-without-intent": [
     "T18",
-    around(Coordinator, "place", (place, [attempt, branch, done]) =>
+    around(IntentCoordinator, "place", (place, [attempt, branch, done]) =>
       branch === attempt.primary ? done() : place(attempt, branch, done),
     ),
   ],
   "checked-intent-passed-by-check": ["T18", passes("refuse")],
   "checked-with-one-look": [
     "T18",
-    around(Coordinator, "check", (check, [attempt, branch, done]) =>
+    around(IntentCoordinator, "check", (check, [attempt, branch, done]) =>
       check(attempt, branch, () => {
         attempt.mustRecheck = false;
         done();

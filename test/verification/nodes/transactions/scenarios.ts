@@ -1,6 +1,6 @@
 /** Schedules for mutants that a random search seldom catches. Each returns a violation, or null. */
 import { userKey } from "../../../../src/base/key.ts";
-import { Coordinator } from "../../../../src/executor/transactions/intents/coordinator.ts";
+import { IntentCoordinator } from "../../../../src/executor/transactions/intents/coordinator.ts";
 import { around } from "../../swarm/mutants/replaced.ts";
 import type { Keyspace } from "../../../../src/values/keyspace.ts";
 import { NodesScene } from "../scene.ts";
@@ -62,7 +62,7 @@ export function neverAbsentTogether(): string | null {
   });
   const held: (() => void)[] = [];
   const outcomes: string[] = [];
-  const restore = around(Coordinator, "checkMany", (checkMany, [attempt, some, then]) => {
+  const restore = around(IntentCoordinator, "checkMany", (checkMany, [attempt, some, then]) => {
     let left = some.length;
     for (const branch of some) held.push(() => checkMany(attempt, [branch], () => --left === 0 && then()));
   })();

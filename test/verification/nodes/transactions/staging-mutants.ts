@@ -1,12 +1,12 @@
 /** Each mutant breaks one rule of staged transactions (T23 to T25). In its scenario, n1 changes the keys a and b. */
 import { type Key, userKey } from "../../../../src/base/key.ts";
 import { type Branch, type CommitOutcome, NO_TERMS } from "../../../../src/executor/transactions/commits.ts";
-import { Coordinator } from "../../../../src/executor/transactions/intents/coordinator.ts";
+import { IntentCoordinator } from "../../../../src/executor/transactions/intents/coordinator.ts";
 import { IntentReads } from "../../../../src/executor/transactions/intents/reads.ts";
-import { Recovery } from "../../../../src/executor/transactions/intents/recovery.ts";
+import { StagedRecovery } from "../../../../src/executor/transactions/intents/recovery.ts";
 import { Resolutions } from "../../../../src/executor/transactions/intents/resolutions.ts";
 import { Resolver } from "../../../../src/executor/transactions/intents/resolver.ts";
-import { Draft } from "../../../../src/values/draft.ts";
+import { EntryDraft } from "../../../../src/values/draft.ts";
 import { IGNORE_REPLIES } from "../../../../src/values/keys.ts";
 import type { AnyOperation } from "../../../../src/values/operation.ts";
 import { hasStagedIntent, STAGED } from "../../../../src/values/transaction-fields.ts";
@@ -220,7 +220,7 @@ const BY_NAME: Record<string, readonly [rule: string, apply: NodesMutant["apply"
   ],
   "staged-condition-without-intent": [
     "T23",
-    around(Coordinator, "begin", (begin, [request]) => {
+    around(IntentCoordinator, "begin", (begin, [request]) => {
       const branches = request.branches.map((one) =>
         one.next === "unchanged" ? { ...one, role: "late-look" as const } : one,
       );
@@ -230,24 +230,24 @@ const BY_NAME: Record<string, readonly [rule: string, apply: NodesMutant["apply"
   ],
   "staged-offer-without-read-intent": [
     "H3",
-    around(Coordinator, "stagedBranches", (_original, [{ branches }]) => branches),
+    around(IntentCoordinator, "stagedBranches", (_original, [{ branches }]) => branches),
     changedLookOfGuest,
   ],
   "staged-before-confirmation": [
     "T23",
-    around(Coordinator, "begin", (begin, [request]) =>
+    around(IntentCoordinator, "begin", (begin, [request]) =>
       begin({ ...request, terms: { ...request.terms, whenReady: (then) => then() } }),
     ),
     unconfirmedGuest,
   ],
   "staged-reply-after-rebase": [
     "T23",
-    around(Coordinator, "conclude", (_conclude, [attempt], self) => self.finish(attempt, "staged")),
+    around(IntentCoordinator, "conclude", (_conclude, [attempt], self) => self.finish(attempt, "staged")),
     rebased,
   ],
   "staged-intent-falls-to-barrier": [
     "T23",
-    around(Draft, "apply", (apply, [operation], draft) => {
+    around(EntryDraft, "apply", (apply, [operation], draft) => {
       const [intent] = draft.fields.intents;
       const falls =
         operation.kind === "abort" && intent !== undefined && !hasStagedIntent(operation.transaction, draft.fields);
@@ -264,33 +264,33 @@ const BY_NAME: Record<string, readonly [rule: string, apply: NodesMutant["apply"
   "coordinator-resolves-undecided": ["T24", around(Resolver, "mayLackDecision", () => false), sweptByCoordinator],
   "recovery-aborts-complete": [
     "T25",
-    around(Recovery, "prevent", (_prevent, [, done]) => done("prevented")),
+    around(StagedRecovery, "prevent", (_prevent, [, done]) => done("prevented")),
     readBeforeDecision,
   ],
   "recovery-commits-incomplete": [
     "T25",
-    around(Recovery, "prevent", (_prevent, [, done]) => done("present")),
+    around(StagedRecovery, "prevent", (_prevent, [, done]) => done("present")),
     lateIntent,
   ],
   "staged-intent-passes-barrier": ["T25", before("stage", without({ barrier: null })), lateIntent],
   "failed-check-not-revoked": [
     "T25",
-    around(Coordinator, "revoke", (_revoke, [attempt, outcome], self) => self.rollBack(attempt, outcome)),
+    around(IntentCoordinator, "revoke", (_revoke, [attempt, outcome], self) => self.rollBack(attempt, outcome)),
     failedCheck,
   ],
   "late-check-passes-change": [
     "T25",
-    around(Coordinator, "check", (_check, [, , done]) => done()),
+    around(IntentCoordinator, "check", (_check, [, , done]) => done()),
     scenario("new,new stale", committedUnchecked(true)),
   ],
   "late-check-left-out": [
     "T25",
-    around(Coordinator, "check", (_check, [{ lost }, { key }, done]) => (lost.push(key), done())),
+    around(IntentCoordinator, "check", (_check, [{ lost }, { key }, done]) => (lost.push(key), done())),
     scenario("new,new ok", committedUnchecked(false)),
   ],
   "full-store-prevents-nothing": [
     "T25",
-    around(Recovery, "prevent", (_prevent, [, done]) => done("unknown")),
+    around(StagedRecovery, "prevent", (_prevent, [, done]) => done("unknown")),
     fullStore,
   ],
 };
