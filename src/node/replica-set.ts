@@ -215,7 +215,9 @@ export class ReplicaSet {
     const moves = this.#parts.moves.partsOf({ group: number, replica: group.replicas.indexOf(facts.nodeId) });
     const acceptsLoss = facts.acceptsLoss === true || this.#givenUp.has(number);
     const whose = { nodes, group: number, isAdded, acceptsLoss, placement };
-    const own = { ...facts, ...whose, time, moves, events: { ...this.#eventsOf(group), onOldCopy: this.#onOldCopy } };
+    const onReplaced = (): void => this.#closeReplaced(number);
+    const events = { ...this.#eventsOf(group), onOldCopy: this.#onOldCopy, onReplaced };
+    const own = { ...facts, ...whose, time, moves, events };
     const sharesGroups = (id: string): boolean =>
       layout.groups.filter(({ replicas }) => replicas.includes(id) && replicas.includes(facts.nodeId)).length > 1;
     const connect = (members: readonly PeerAddress[] | null): TcpTransport => {
@@ -238,6 +240,12 @@ export class ReplicaSet {
     }
     this.#changeAll();
     return lost.length > 0;
+  }
+
+  /** Does not wait until the new map is stored: meanwhile, the replica would refuse calls that other nodes can serve. */
+  #closeReplaced(group: number): void {
+    const one = this.#open.get(group);
+    if (one !== undefined) this.#closeOne(one);
   }
 
   /** Closes a replica. Its data are deleted only if the group has ended, and not if it continues without this node. */

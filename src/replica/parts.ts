@@ -31,6 +31,8 @@ export interface NodeEvents {
   onPeer(text: string): void;
   /** A peer has shown that the disk lacks data that it once had (P29). */
   onOldCopy?(reason: string): void;
+  /** Another machine has taken the place of this replica, which serves nothing any more (P33). */
+  onReplaced?(): void;
 }
 
 export interface ReplicaParts extends Background {

@@ -33,6 +33,26 @@ it("becomes a member of a group while it runs, and stays one after a restart", a
   expect([await nodes.read("n4", "a"), await nodes.read("n1", "b")]).toEqual(["2", "3"]);
 });
 
+it("lets the old node pass on the calls that it gets in the moment of the replacement", async () => {
+  const nodes = await newNodes();
+  await nodes.start("n1", "n2", "n3", "n4");
+  await nodes.serving("n1", "n2", "n3");
+  await nodes.write("n1", "a", "1");
+  await until("n1 knows the spare", () => nodes.get("n1").spares().length === 1);
+  const [spare] = nodes.get("n1").spares();
+  if (spare === undefined) throw new Error("no spare");
+  const { layout } = nodes.get("n3");
+  const replaced = Promise.withResolvers<void>();
+  layout.listen(() => {
+    if (!layout.hasReplica("n3")) replaced.resolve();
+  });
+  await mapAfter((done) => nodes.get("n1").map.replace("n3", spare, done));
+  // The node has not stored the new map yet.
+  await replaced.promise;
+  const [value] = await Promise.all([nodes.read("n3", "a"), nodes.write("n3", "b", "2")]);
+  expect([value, await nodes.read("n1", "b")]).toEqual(["1", "2"]);
+});
+
 it("takes the place of a node that is down, and that learns of it when it returns", async () => {
   const nodes = await newNodes();
   await nodes.start("n1", "n2", "n3", "n4");
