@@ -10,7 +10,7 @@ export { type ClientOptions, connect, PlogClient } from "./api/client/client.ts"
 export { PlogDatabase, type PrefixUsage, type UsageOptions } from "./api/database.ts";
 export type { KeyCalls } from "./api/calls/key-calls.ts";
 export type { CallTrace } from "./api/calls/caller.ts";
-export type { Bytes } from "./kv/bytes.ts";
+export type { Bytes } from "./callers/bytes.ts";
 export type { Versioned } from "./api/node/versioned.ts";
 export { loadConfig } from "./api/config.ts";
 export type { Logs } from "./api/logs/logs.ts";
@@ -30,7 +30,7 @@ export type {
 } from "./api/node/structures/stream.ts";
 export type { Fields, WaitOptions } from "./api/node/structures/common.ts";
 export { type ExpiresAt, MAX_KEY_BYTES, type NodeExpiry, type SetOptions } from "./api/node/arguments.ts";
-export type { Listing } from "./kv/listing.ts";
+export type { Listing } from "./callers/listing.ts";
 export type { NodeTransaction, NodeTransactionOptions } from "./api/calls/transaction.ts";
 export type { ShownKind as Kind } from "./values/content.ts";
 export type { Leader, NodeElection } from "./api/locks/election.ts";

@@ -4,7 +4,7 @@ import { asPlogError } from "./api/errors.ts";
 import { PlogNode } from "./api/node.ts";
 import { type NodeOptions, settingsOf } from "./api/options.ts";
 import type { ServerConfig } from "./config/index.ts";
-import { refuseSurplus } from "./kv/no-options.ts";
+import { refuseSurplus } from "./callers/no-options.ts";
 import type { ConfigSource, RunningServer as Ports } from "./server/index.ts";
 
 export interface RunningServer extends Ports {

@@ -7,7 +7,7 @@
 import { type Key, userKey } from "../base/key.ts";
 import type { PlogError } from "../base/plog-error.ts";
 import { isOptions, type OnlyKnown } from "../config/known-options.ts";
-import type { Bytes } from "../kv/bytes.ts";
+import type { Bytes } from "../callers/bytes.ts";
 import { DELIMITERS } from "../services/keys/usage.ts";
 import { shownName } from "./errors.ts";
 import type { Ask, Backend } from "./calls/backend.ts";

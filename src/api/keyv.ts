@@ -4,7 +4,7 @@
  * @module plogdb/keyv
  */
 import type { KvStore } from "../kv/storage.ts";
-import { refuseSurplus } from "../kv/no-options.ts";
+import { refuseSurplus } from "../callers/no-options.ts";
 import { clearing, spare } from "./running-clears.ts";
 
 /** What Keyv calls. It sets `namespace`. */

@@ -1,7 +1,7 @@
 /** A replica in the caller's own process. It has the calls on data of database.ts, and those that operate a cluster. */
 import type { Address } from "../config/index.ts";
-import type { Bytes } from "../kv/bytes.ts";
-import { refuseSurplusArguments } from "../kv/no-options.ts";
+import type { Bytes } from "../callers/bytes.ts";
+import { refuseSurplusArguments } from "../callers/no-options.ts";
 import type { NodeStats, PLogView } from "../node/index.ts";
 import type { MoveCommand } from "../services/orders/move-slots.ts";
 import { PlogDatabase } from "./database.ts";

@@ -14,7 +14,7 @@ import { HARDWARE, type Host, REQUEST_MS, SimulatedNodes } from "../sim/nodes.ts
 import { wallMsAt } from "../sim/virtual-time.ts";
 import { FaultInjector, WEATHER_KINDS, type WeatherKind } from "../sim/fault-injector.ts";
 import { type OptionNames, refuseUnknownOptions } from "../config/known-options.ts";
-import { refuseSurplusArguments } from "../kv/no-options.ts";
+import { refuseSurplusArguments } from "../callers/no-options.ts";
 import type { PlogClient } from "./client/client.ts";
 import { SimulatedClient } from "./client/simulated.ts";
 import { PlogNode } from "./node.ts";
@@ -25,7 +25,7 @@ export { PlogError, type PlogErrorCode, type WriteDoubt } from "../base/plog-err
 export type { PlogNode } from "./node.ts";
 export type { PlogClient };
 export type { PlogDatabase } from "./database.ts";
-export type { Bytes } from "../kv/bytes.ts";
+export type { Bytes } from "../callers/bytes.ts";
 export type { SetOptions } from "./node/arguments.ts";
 export type { Versioned } from "./node/versioned.ts";
 export type { Logs } from "./logs/logs.ts";

@@ -4,8 +4,8 @@ import type { Key } from "../base/key.ts";
 import { keysIn, queryOf, type Range, RangeIterator, type RangeOptions, type ValueOf } from "./range.ts";
 import { type Bytes, keyOf } from "./values.ts";
 import type { MomentView, View } from "./views.ts";
-import { type Listing, listingOf } from "./listing.ts";
-import { refuseSurplusArguments } from "./no-options.ts";
+import { type Listing, listingOf } from "../callers/listing.ts";
+import { refuseSurplusArguments } from "../callers/no-options.ts";
 
 export interface StableView extends View {
   /** Null: the key is absent. */

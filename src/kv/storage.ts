@@ -29,7 +29,7 @@ import {
   type StoreStats,
 } from "../storage/store.ts";
 import { StoreError, statusError } from "../storage/errors.ts";
-import { refuseSurplus, refuseSurplusArguments } from "./no-options.ts";
+import { refuseSurplus, refuseSurplusArguments } from "../callers/no-options.ts";
 import {
   BACKUP_NAMES,
   type BackupOptions,
@@ -84,8 +84,8 @@ import { MomentView, PresentView } from "./views.ts";
 import { type Bounds, type Change, type Engine, Writer } from "./writer.ts";
 import { MEDIUM, QUIET } from "../storage/native/disk-tools.ts";
 import { emitWarnings, placeWarningsOf } from "../storage/places/place.ts";
-import { type Listing, listingOf } from "./listing.ts";
-import { callersContext, copied } from "./callers.ts";
+import { type Listing, listingOf } from "../callers/listing.ts";
+import { callersContext, copied } from "../callers/context.ts";
 
 const READS_AT_ONCE = 64;
 
@@ -95,7 +95,7 @@ export { StoreError, type StoreErrorCode } from "../storage/errors.ts";
 export type { BackupOptions, BackupResult, RestoreOptions } from "./backup.ts";
 export type { ExpiryOptions } from "./expiry.ts";
 export type { Entry } from "./iterate.ts";
-export type { Listing } from "./listing.ts";
+export type { Listing } from "../callers/listing.ts";
 export type { Range, RangeEntry, RangeOptions, ValueOf } from "./range.ts";
 export type { Reader, Snapshot } from "./snapshot.ts";
 export type { Transaction } from "./transaction.ts";

@@ -12,9 +12,9 @@ import { coveredBy, overlay, sortedKeys } from "../storage/sorted-keys.ts";
 import { type Bytes, deletionOf, keyOf, putOf, valueOf, type Write } from "./values.ts";
 import { MomentView, type PresentView, type View } from "./views.ts";
 import { copyOf, costOf } from "./writer.ts";
-import { refuseSurplusArguments } from "./no-options.ts";
+import { refuseSurplusArguments } from "../callers/no-options.ts";
 import { clearTimeout, setTimeout } from "../storage/real-timers.ts";
-import { callersContext } from "./callers.ts";
+import { callersContext } from "../callers/context.ts";
 
 const MAX_ATTEMPTS = 8;
 /** The second attempt holds other writes back for at most this long, and each further one for twice as long. */

@@ -5,7 +5,7 @@
 import { ownBytesOf } from "../buffers/kept-buffers.ts";
 import { type Key, rawKey } from "../base/key.ts";
 import { HEADER_BYTES, type SlotView } from "../storage/store.ts";
-import { type Bytes, bytesOf } from "./bytes.ts";
+import { type Bytes, bytesOf } from "../callers/bytes.ts";
 import { StoreError } from "../storage/errors.ts";
 
 export type { Bytes };

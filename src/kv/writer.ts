@@ -9,7 +9,7 @@ import { CallBatch } from "./call-batch.ts";
 import { isJournalKey, keyBytes, keyTooLong, type Write } from "./values.ts";
 import { WriteGate } from "./write-gate.ts";
 import { queueMicrotask } from "../storage/real-timers.ts";
-import type { InContext } from "./callers.ts";
+import type { InContext } from "../callers/context.ts";
 
 export type Engine = Store & Pick<NativeStore, "buildOrder" | "range" | "fail">;
 

@@ -1,6 +1,6 @@
 // Keys and values are stored unchanged, so different ones never become equal. Everything else is a TypeError.
 import { describe, expect, it } from "vitest";
-import { type Bytes, bytesOf } from "../../src/kv/bytes.ts";
+import { type Bytes, bytesOf } from "../../src/callers/bytes.ts";
 import { keyOf, valueOf } from "../../src/kv/values.ts";
 
 const HALF_PAIR = "\ud83d";

@@ -13,8 +13,8 @@ import {
   SLAB_BYTES,
 } from "../../src/buffers/kept-buffers.ts";
 import { rawKey, userKey } from "../../src/base/key.ts";
-import { bytesOf } from "../../src/kv/bytes.ts";
-import { copied } from "../../src/kv/callers.ts";
+import { bytesOf } from "../../src/callers/bytes.ts";
+import { copied } from "../../src/callers/context.ts";
 import { keyBytes } from "../../src/kv/values.ts";
 import { ReplyWriter } from "../../src/redis/resp/reply-writer.ts";
 import { RespParser } from "../../src/redis/resp/resp-parser.ts";

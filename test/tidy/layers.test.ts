@@ -22,6 +22,7 @@ const ORDERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["executor"],
     ["node"],
     ["sim", "config", "backup"],
+    ["callers"],
     ["kv", "services", "redis"],
     ["server", "api", "tools"],
     ["cli", "*"],

@@ -10,7 +10,7 @@ import type { Key } from "../../base/key.ts";
 import type { PlogError } from "../../base/plog-error.ts";
 import type { Checkpointed, LogPage, Snapshot } from "../../executor/logs/log-calls.ts";
 import type { Loaded } from "../../executor/transactions/commits.ts";
-import type { Bytes } from "../../kv/bytes.ts";
+import type { Bytes } from "../../callers/bytes.ts";
 import type { PageQuery, RangePage } from "../../services/keys/ranges.ts";
 import type { UsageRow } from "../../services/keys/usage.ts";
 import type { PrefixReceiver } from "./prefix-watches.ts";

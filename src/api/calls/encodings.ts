@@ -1,6 +1,6 @@
 /** How the values of a view become bytes. */
 import { isOptions } from "../../config/known-options.ts";
-import type { Bytes } from "../../kv/bytes.ts";
+import type { Bytes } from "../../callers/bytes.ts";
 
 /** `decode` throws if the bytes are no such value. */
 export interface Encoding<Value> {

@@ -1,5 +1,5 @@
 /** The calls on keys, which a node, a client and a transaction have alike. Each one makes a request of its caller. */
-import type { Bytes } from "../../kv/bytes.ts";
+import type { Bytes } from "../../callers/bytes.ts";
 import type { ShownKind as Kind } from "../../values/content.ts";
 import { checkArray, type ExpiresAt, keyOf, type NodeExpiry, type SetOptions } from "../node/arguments.ts";
 import { type VersionsOptions, wantsVersions } from "../node/batch.ts";

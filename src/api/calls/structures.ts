@@ -3,7 +3,7 @@
  * stand-in with the same methods, each of which sends its name and its arguments there.
  */
 import type { Key } from "../../base/key.ts";
-import type { Bytes } from "../../kv/bytes.ts";
+import type { Bytes } from "../../callers/bytes.ts";
 import { shownName } from "../errors.ts";
 import type { RunOnKey, StructureCall } from "../node/structures/common.ts";
 import { HASH_CALLS, NodeHash } from "../node/structures/hash.ts";

@@ -5,7 +5,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { Key } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
-import type { Bytes } from "../../kv/bytes.ts";
+import type { Bytes } from "../../callers/bytes.ts";
 import { nextTurn } from "../../services/common/timers.ts";
 import { describeCall, namedError, ownError, shownName } from "../errors.ts";
 import { invalid } from "../node/arguments.ts";

@@ -1,6 +1,6 @@
 /** The calls on keys under one prefix, with values of one type. A view has them on its node or client, and in a transaction. */
 import { PlogError } from "../../base/plog-error.ts";
-import type { Bytes } from "../../kv/bytes.ts";
+import type { Bytes } from "../../callers/bytes.ts";
 import type { ShownKind as Kind } from "../../values/content.ts";
 import { checkArray, type ExpiresAt, type NodeExpiry, type SetOptions } from "../node/arguments.ts";
 import { type VersionsOptions, wantsVersions } from "../node/batch.ts";

@@ -1,7 +1,7 @@
 /** Watches of one key or of a prefix. Each delivers results of strong reads, and reads only when its caller asks. */
 import type { Key } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
-import type { Bytes } from "../../kv/bytes.ts";
+import type { Bytes } from "../../callers/bytes.ts";
 import { nameOf } from "../node/keys.ts";
 import type { PrefixWatches } from "./prefix-watches.ts";
 import type { ListProblem } from "../../executor/lists/list-loads.ts";

@@ -4,7 +4,7 @@ import { z } from "zod";
 import { isOptions, type OptionNames, refuseUnknownOptions } from "../../config/known-options.ts";
 import { parseSecrets } from "../../config/secret.ts";
 import { dialled, filePath, name, read } from "../../config/value-shapes.ts";
-import { refuseSurplus } from "../../kv/no-options.ts";
+import { refuseSurplus } from "../../callers/no-options.ts";
 import { UNPROVEN } from "../../net/dial.ts";
 import { DialledWire } from "../../net/dialled-wire.ts";
 import { TcpWire } from "../../net/tcp-sockets.ts";

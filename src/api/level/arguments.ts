@@ -3,7 +3,7 @@
  * These parts copy them, so that a caller can fill its buffer again as soon as a call has returned.
  */
 import { AbstractChainedBatch, AbstractSublevel } from "abstract-level";
-import { callersContext, copied } from "../../kv/callers.ts";
+import { callersContext, copied } from "../../callers/context.ts";
 
 interface Database {
   readonly status: string;

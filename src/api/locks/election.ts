@@ -1,7 +1,7 @@
 /** An election is a lock whose holder publishes a text. */
 import type { Key } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
-import { refuseSurplusArguments } from "../../kv/no-options.ts";
+import { refuseSurplusArguments } from "../../callers/no-options.ts";
 import { MAX_LOCK_VALUE_BYTES } from "../../values/lock-value.ts";
 import { tracedCall } from "../calls/caller.ts";
 import { shownName } from "../errors.ts";

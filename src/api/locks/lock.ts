@@ -4,7 +4,7 @@
  */
 import type { Clock, TimerHandle } from "../../base/clock.ts";
 import type { Key } from "../../base/key.ts";
-import { refuseSurplusArguments } from "../../kv/no-options.ts";
+import { refuseSurplusArguments } from "../../callers/no-options.ts";
 import type { Ask } from "../calls/backend.ts";
 import { tracedCall } from "../calls/caller.ts";
 import { shownName } from "../errors.ts";

@@ -2,7 +2,7 @@
 import { ownBytesOf } from "../../buffers/kept-buffers.ts";
 import { clientBytes, type Key, userKey } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
-import { type Bytes, bytesOf } from "../../kv/bytes.ts";
+import { type Bytes, bytesOf } from "../../callers/bytes.ts";
 import { MAX_KEY_BYTES } from "../node/arguments.ts";
 
 /** Indexes and ids have 48 bits. */

@@ -1,7 +1,7 @@
 /** `node.logs`: a replicated log for each entity, with promises. docs/use/log.md is the manual. */
 import { PlogError } from "../../base/plog-error.ts";
 import type { LogPage } from "../../executor/logs/log-calls.ts";
-import type { Bytes } from "../../kv/bytes.ts";
+import type { Bytes } from "../../callers/bytes.ts";
 import { asCalls, tracedCall } from "../calls/caller.ts";
 import { checkOptions, invalid, signalOf } from "../node/arguments.ts";
 import {
@@ -27,7 +27,7 @@ import type {
   StateMachine,
   StateMachineOptions,
 } from "./types.ts";
-import { callersContext } from "../../kv/callers.ts";
+import { callersContext } from "../../callers/context.ts";
 
 /** The logs of a cluster. The name of an entity is the key of its log, so `node.delete` removes a log. */
 export class Logs {

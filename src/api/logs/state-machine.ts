@@ -17,7 +17,7 @@ import { type LogHost, resultOf } from "./host.ts";
 import type { AppliedIndex, StateMachine, StateMachineOptions } from "./types.ts";
 import { RANKS } from "../../values/key-lists.ts";
 import { queueMicrotask } from "../../storage/real-timers.ts";
-import { callersContext, copied } from "../../kv/callers.ts";
+import { callersContext, copied } from "../../callers/context.ts";
 
 const NAMES: OptionNames<StateMachineOptions> = {
   prefix: true,

@@ -6,7 +6,7 @@ import { PlogError } from "../../base/plog-error.ts";
 import { type OptionNames, refuseUnknownOptions } from "../../config/known-options.ts";
 import { parseName } from "../../config/units.ts";
 import { type Condition, KEEP_EXPIRY, NO_EXPIRY } from "../../values/operation.ts";
-import { type Bytes, bytesOf } from "../../kv/bytes.ts";
+import { type Bytes, bytesOf } from "../../callers/bytes.ts";
 import { EXPIRY_NAMES } from "../../kv/expiry.ts";
 
 export const MAX_KEY_BYTES = 16 * 1024;

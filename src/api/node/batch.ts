@@ -4,7 +4,7 @@ import { describeCall, namedError, shownName } from "../errors.ts";
 import type { Key } from "../../base/key.ts";
 import { isOptions, refuseUnknownOptions } from "../../config/known-options.ts";
 import type { Call, Overwrites } from "../../executor/call.ts";
-import type { Bytes } from "../../kv/bytes.ts";
+import type { Bytes } from "../../callers/bytes.ts";
 import { isOverwrite } from "../../paxos/outline.ts";
 import type { Keyspace } from "../../values/keyspace.ts";
 import { NO_EXPIRY, type SetOperation } from "../../values/operation.ts";

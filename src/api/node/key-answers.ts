@@ -2,7 +2,7 @@
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import { refuseUnknownOptions } from "../../config/known-options.ts";
-import type { Bytes } from "../../kv/bytes.ts";
+import type { Bytes } from "../../callers/bytes.ts";
 import { EXPIRY_NAMES } from "../../kv/expiry.ts";
 import type { ShownKind } from "../../values/content.ts";
 import type { Keyspace } from "../../values/keyspace.ts";

@@ -3,8 +3,8 @@ import { ownBytesOf } from "../../buffers/kept-buffers.ts";
 import { clientBytes, type Key } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import { type KeyPage, RANKS } from "../../values/key-lists.ts";
-import type { Bytes } from "../../kv/bytes.ts";
-import { listingOf } from "../../kv/listing.ts";
+import type { Bytes } from "../../callers/bytes.ts";
+import { listingOf } from "../../callers/listing.ts";
 
 export interface KeysOptions {
   /** Only keys that begin with these bytes. Default: all keys. */

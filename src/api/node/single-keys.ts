@@ -4,7 +4,7 @@ import { endLoan } from "../../base/byte-pool.ts";
 import type { Key } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import { needsPages } from "../../executor/paged-calls.ts";
-import type { Bytes } from "../../kv/bytes.ts";
+import type { Bytes } from "../../callers/bytes.ts";
 import { writeKey } from "../../node/promises.ts";
 import {
   type Condition,

@@ -1,9 +1,9 @@
 /** `node.view`: the calls of a node or client, for the keys under one prefix and values of one type. */
 import { PlogError } from "../../base/plog-error.ts";
 import type { OnlyKnown } from "../../config/known-options.ts";
-import type { Bytes } from "../../kv/bytes.ts";
-import { callersContext, copied } from "../../kv/callers.ts";
-import { refuseSurplusArguments } from "../../kv/no-options.ts";
+import type { Bytes } from "../../callers/bytes.ts";
+import { callersContext, copied } from "../../callers/context.ts";
+import { refuseSurplusArguments } from "../../callers/no-options.ts";
 import type { KeyCalls } from "../calls/key-calls.ts";
 import { ViewCalls, ViewNames, type ViewTransaction } from "../calls/view-calls.ts";
 import type { NodeElection } from "../locks/election.ts";
@@ -21,7 +21,7 @@ import {
 } from "./batch.ts";
 import { type Encoding, encodingOf } from "../calls/encodings.ts";
 import type { KeyList, KeysOptions } from "./keys.ts";
-import { type Listing, listingOf } from "../../kv/listing.ts";
+import { type Listing, listingOf } from "../../callers/listing.ts";
 import { type NodeEntry, type NodeRange, type NodeRangeOptions, rangeOf, type RangeSource } from "./range.ts";
 import type { NodeTransaction, NodeTransactionOptions } from "../calls/transaction.ts";
 import type { Versioned } from "./versioned.ts";

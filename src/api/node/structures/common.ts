@@ -6,7 +6,7 @@ import type { StructureKind } from "../../../values/content.ts";
 import { toByteString, writeByteString } from "../../../values/structures/byte-string.ts";
 import type { Tree } from "../../../values/structures/tree.ts";
 import type { ScanStep } from "../../../values/structures/member-hash.ts";
-import { type Bytes, bytesOf } from "../../../kv/bytes.ts";
+import { type Bytes, bytesOf } from "../../../callers/bytes.ts";
 import { signalOf } from "../arguments.ts";
 import { PURPOSE } from "../../../values/purpose.ts";
 import { isOptions } from "../../../config/known-options.ts";

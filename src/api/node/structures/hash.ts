@@ -2,8 +2,8 @@
 import type { ScanStep } from "../../../values/structures/member-hash.ts";
 import type { Key } from "../../../base/key.ts";
 import { Hash } from "../../../values/structures/hash.ts";
-import type { Bytes } from "../../../kv/bytes.ts";
-import { refuseSurplusArguments } from "../../../kv/no-options.ts";
+import type { Bytes } from "../../../callers/bytes.ts";
+import { refuseSurplusArguments } from "../../../callers/no-options.ts";
 import {
   bufferOf,
   countEach,
@@ -22,7 +22,7 @@ import {
 } from "./common.ts";
 import { addToField } from "../../../values/write-batch.ts";
 import { deltaOf } from "../arguments.ts";
-import { type Listing, listingOf } from "../../../kv/listing.ts";
+import { type Listing, listingOf } from "../../../callers/listing.ts";
 
 /** Fields with values, under one key. The key exists while it has a field. */
 export class NodeHash {

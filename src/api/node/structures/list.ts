@@ -1,7 +1,7 @@
 /** The calls of the library on a list. */
 import type { Key } from "../../../base/key.ts";
 import { type End, List } from "../../../values/structures/list.ts";
-import type { Bytes } from "../../../kv/bytes.ts";
+import type { Bytes } from "../../../callers/bytes.ts";
 import {
   bufferOf,
   type RunOnKey,

@@ -2,8 +2,8 @@
 import type { ScanStep } from "../../../values/structures/member-hash.ts";
 import type { Key } from "../../../base/key.ts";
 import { MemberSet } from "../../../values/structures/set.ts";
-import type { Bytes } from "../../../kv/bytes.ts";
-import { refuseSurplusArguments } from "../../../kv/no-options.ts";
+import type { Bytes } from "../../../callers/bytes.ts";
+import { refuseSurplusArguments } from "../../../callers/no-options.ts";
 import {
   bufferOf,
   countEach,
@@ -18,7 +18,7 @@ import {
   type Use,
   useOf,
 } from "./common.ts";
-import { type Listing, listingOf } from "../../../kv/listing.ts";
+import { type Listing, listingOf } from "../../../callers/listing.ts";
 
 /** Members without an order, under one key. The key exists while it has a member. */
 export class NodeSet {

@@ -1,7 +1,7 @@
 /** The calls of the library on a sorted set. */
 import type { Key } from "../../../base/key.ts";
 import { type Scored, SortedSet } from "../../../values/structures/sorted-set.ts";
-import type { Bytes } from "../../../kv/bytes.ts";
+import type { Bytes } from "../../../callers/bytes.ts";
 import {
   bufferOf,
   type RunOnKey,

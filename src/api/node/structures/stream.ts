@@ -1,7 +1,7 @@
 /** The calls of the library on a stream and its consumer groups. */
 import type { Key } from "../../../base/key.ts";
 import { PlogError } from "../../../base/plog-error.ts";
-import type { Bytes } from "../../../kv/bytes.ts";
+import type { Bytes } from "../../../callers/bytes.ts";
 import type { ConsumerGroup, PendingEntry } from "../../../values/structures/stream-group.ts";
 import { idText, MAX_ID, MAX_ID_PART, parseId, type StreamId } from "../../../values/structures/stream-id.ts";
 import { Stream, type StreamEntry } from "../../../values/structures/stream.ts";
