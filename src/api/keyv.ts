@@ -3,7 +3,7 @@
  *
  * @module plogdb/keyv
  */
-import type { KvStore } from "../kv/storage.ts";
+import type { KvStore } from "../kv/kv-store.ts";
 import { refuseSurplus } from "../callers/no-options.ts";
 import { clearing, spare } from "./running-clears.ts";
 

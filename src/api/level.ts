@@ -12,7 +12,7 @@ import { refuseUnknownOptions } from "../config/known-options.ts";
 import { VOLUME_FILE } from "../storage/native/open-native.ts";
 import { asBuffer, type LevelRange, LevelIterator, LevelSnapshot, rangeOf, storedKey } from "./level/reads.ts";
 import { STORE_NAMES } from "../kv/options.ts";
-import { type KvStore, openStore, type Snapshot, StoreError, type StoreOptions } from "../kv/storage.ts";
+import { type KvStore, openStore, type Snapshot, StoreError, type StoreOptions } from "./storage.ts";
 import { readText } from "../storage/places/read-text.ts";
 import { queueMicrotask, setImmediate } from "../storage/real-timers.ts";
 import { takeArgumentsAtOnce, withOwnBytes } from "./level/arguments.ts";

@@ -1,5 +1,5 @@
 /** A `clear` of the adapters deletes in steps. A key that is written after its call must outlive those steps. */
-import type { KvStore } from "../kv/storage.ts";
+import type { KvStore } from "../kv/kv-store.ts";
 
 /** For each running `clear` of a store, the stored keys that were written since it began, with one character per byte. */
 const RUNNING = new WeakMap<KvStore, Set<Set<string>>>();

@@ -8,7 +8,7 @@ import { Keyv } from "keyv";
 import { expect, it, onTestFinished } from "vitest";
 import { keyvAdapter } from "../../src/api/keyv.ts";
 import { PlogLevel } from "../../src/api/level.ts";
-import { openStore } from "../../src/kv/storage.ts";
+import { openStore } from "../../src/api/storage.ts";
 import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 it("passes the test suite of abstract-level", { tags: "long" }, async () => {

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { decodeJournal, encodeJournal } from "../../src/kv/journal.ts";
-import { type KvStore, openStore, type Reader, type Snapshot } from "../../src/kv/storage.ts";
+import { type KvStore, openStore, type Reader, type Snapshot } from "../../src/api/storage.ts";
 import { deletionOf, headerOf, keyOf, putOf } from "../../src/kv/values.ts";
 import { LONG } from "../support/cluster.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.ts";

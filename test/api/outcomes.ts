@@ -1,5 +1,5 @@
 // Turns the results of API calls into texts, which tests compare.
-import { StoreError } from "../../src/kv/storage.ts";
+import { StoreError } from "../../src/api/storage.ts";
 
 /** "ok", or the code of the error. */
 export function codeOf(promise: Promise<unknown>): Promise<string> {

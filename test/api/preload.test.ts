@@ -1,6 +1,6 @@
 // Goal: with `preload`, an opened store answers from memory (D29).
 import { expect, it, onTestFinished } from "vitest";
-import { openStore } from "../../src/kv/storage.ts";
+import { openStore } from "../../src/api/storage.ts";
 import { until } from "../support/processes.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.ts";
 

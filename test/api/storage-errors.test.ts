@@ -6,7 +6,7 @@ import { openSync, readFileSync, writeSync, closeSync } from "node:fs";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { type KvStore, openStore, StoreError, StoreOpenError, type StoreOptions } from "../../src/kv/storage.ts";
+import { type KvStore, openStore, StoreError, StoreOpenError, type StoreOptions } from "../../src/api/storage.ts";
 import { temporaryDirectory } from "../support/temporary-directory.ts";
 import { codeOf, text } from "./outcomes.ts";
 

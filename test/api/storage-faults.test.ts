@@ -3,7 +3,7 @@
  * with a memory store that fails on request.
  */
 import { describe, expect, it } from "vitest";
-import { KvStore } from "../../src/kv/storage.ts";
+import { KvStore } from "../../src/api/storage.ts";
 import { CallBatch } from "../../src/kv/call-batch.ts";
 import { PresentView } from "../../src/kv/views.ts";
 import { type Engine, Writer } from "../../src/kv/writer.ts";

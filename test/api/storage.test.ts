@@ -14,7 +14,7 @@ import {
   rawKey,
   type Store,
   type StoreOptions,
-} from "../../src/kv/storage.ts";
+} from "../../src/api/storage.ts";
 import { closed } from "../storage/contract-tools.ts";
 import { temporaryDirectory } from "../support/temporary-directory.ts";
 import { codeOf, text } from "./outcomes.ts";

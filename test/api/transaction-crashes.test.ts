@@ -4,7 +4,7 @@
 import { expect, it, onTestFinished, vi } from "vitest";
 import { Batches } from "../../src/kv/batches.ts";
 import { replayJournal } from "../../src/kv/journal.ts";
-import { KvStore } from "../../src/kv/storage.ts";
+import { KvStore } from "../../src/api/storage.ts";
 import { CallBatch } from "../../src/kv/call-batch.ts";
 import { PresentView } from "../../src/kv/views.ts";
 import { Writer } from "../../src/kv/writer.ts";

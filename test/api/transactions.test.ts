@@ -6,7 +6,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { History } from "../../src/kv/history.ts";
-import { type Change, type KvStore, openStore, type StoreOptions } from "../../src/kv/storage.ts";
+import { type Change, type KvStore, openStore, type StoreOptions } from "../../src/api/storage.ts";
 import { Random } from "../../src/base/random.ts";
 import { until } from "../support/processes.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.ts";

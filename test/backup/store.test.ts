@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { type KvStore, openStore } from "../../src/kv/storage.ts";
+import { type KvStore, openStore } from "../../src/api/storage.ts";
 import { temporaryDirectory } from "../support/temporary-directory.ts";
 import { MEDIUM } from "../../src/storage/native/disk-tools.ts";
 

@@ -6,7 +6,7 @@ import { readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { Cluster } from "ioredis";
 import { afterAll, describe, expect, it, onTestFinished } from "vitest";
-import { openStore } from "../../src/kv/storage.ts";
+import { openStore } from "../../src/api/storage.ts";
 import { PROTOCOL_VERSION, RELEASES } from "../../src/base/levels.ts";
 import { openNode } from "../../src/index.ts";
 import { COMMAND } from "../support/built.mjs";

@@ -42,9 +42,9 @@ it("lets the old node pass on the calls that it gets in the moment of the replac
   const [spare] = nodes.get("n1").spares();
   if (spare === undefined) throw new Error("no spare");
   const { layout } = nodes.get("n3");
-  const replaced = Promise.withResolvers<void>();
+  const replaced = Promise.withResolvers<null>();
   layout.listen(() => {
-    if (!layout.hasReplica("n3")) replaced.resolve();
+    if (!layout.hasReplica("n3")) replaced.resolve(null);
   });
   await mapAfter((done) => nodes.get("n1").map.replace("n3", spare, done));
   // The node has not stored the new map yet.

@@ -4,7 +4,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { type KvStore, openStore } from "../../src/kv/storage.ts";
+import { type KvStore, openStore } from "../../src/api/storage.ts";
 import { until } from "../support/processes.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.ts";
 import { loopDevicesWork } from "./loop-device.ts";

@@ -1,6 +1,6 @@
 /** The keys, iterators and snapshots of abstract-level, in terms of the storage API. */
 import { AbstractIterator, AbstractSnapshot } from "abstract-level";
-import type { Range, RangeOptions, Snapshot } from "../../kv/storage.ts";
+import type { Range, RangeOptions, Snapshot } from "../storage.ts";
 
 /** Options as abstract-level passes them to an implementation. */
 export interface LevelRange {

@@ -4,7 +4,8 @@
  */
 import { accessSync, constants, existsSync, mkdtempSync, rmSync, statfsSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { type KvStore, openStore } from "../../kv/storage.ts";
+import type { KvStore } from "../../kv/kv-store.ts";
+import { openStore } from "../../kv/open-store.ts";
 import { type Durability, formatSize, type ServerConfig } from "../../config/index.ts";
 import { countInDirectory } from "../../config/workers.ts";
 import { namesIn } from "../workers/directories.ts";

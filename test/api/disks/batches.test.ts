@@ -4,7 +4,7 @@ import { join } from "node:path";
 import * as fc from "fast-check";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { CallBatch } from "../../../src/kv/call-batch.ts";
-import { type BatchOperation, type KvStore, openStore } from "../../../src/kv/storage.ts";
+import { type BatchOperation, type KvStore, openStore } from "../../../src/api/storage.ts";
 import { until } from "../../support/processes.mjs";
 import { temporaryDirectory } from "../../support/temporary-directory.ts";
 import { text } from "../outcomes.ts";

@@ -6,7 +6,7 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { readManifest } from "../../../src/backup/manifest.ts";
 import { backupsIn } from "../../../src/backup/backup-list.ts";
 import { headerWithExpiry } from "../../../src/kv/expiry.ts";
-import { type KvStore, openStore, type Transaction } from "../../../src/kv/storage.ts";
+import { type KvStore, openStore, type Transaction } from "../../../src/api/storage.ts";
 import { openCluster } from "../../api/real-nodes.ts";
 import { until } from "../../support/processes.mjs";
 import { temporaryDirectory } from "../../support/temporary-directory.ts";

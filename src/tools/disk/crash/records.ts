@@ -2,7 +2,9 @@
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { type KvStore, openStore, StoreError } from "../../../kv/storage.ts";
+import type { KvStore } from "../../../kv/kv-store.ts";
+import { openStore } from "../../../kv/open-store.ts";
+import { StoreError } from "../../../storage/errors.ts";
 import { type Key, userKey } from "../../../base/key.ts";
 import { Random } from "../../../base/random.ts";
 import { MEDIUM, QUIET } from "../../../storage/native/disk-tools.ts";

@@ -1,7 +1,7 @@
 /** Runs jobs on a store. Every write is a durable put, and without a cache every read comes from the disk. */
 import { randomBytes } from "node:crypto";
 import { setImmediate, setTimeout } from "node:timers/promises";
-import type { KvStore } from "../../../kv/storage.ts";
+import type { KvStore } from "../../../kv/kv-store.ts";
 import { Random } from "../../../base/random.ts";
 import { CommandError, EXIT } from "../../common/exit.ts";
 import { type Control, OVERTIME, type TimedJob } from "./jobs.ts";

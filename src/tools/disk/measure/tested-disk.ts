@@ -1,7 +1,8 @@
 /** One disk during a run: its files, its store, and its results. */
 import { closeSync, constants, existsSync, rmSync } from "node:fs";
 import { join, relative } from "node:path";
-import { type KvStore, openStore } from "../../../kv/storage.ts";
+import type { KvStore } from "../../../kv/kv-store.ts";
+import { openStore } from "../../../kv/open-store.ts";
 import { MEDIUM, QUIET } from "../../../storage/native/disk-tools.ts";
 import { openDirect, temporaryIn } from "../target.ts";
 import { UsedDevice } from "../used-device.ts";

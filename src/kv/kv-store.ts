@@ -1,35 +1,7 @@
-/**
- * A durable key-value store in your process, on volumes of its own. This is what `plogdb/storage` exports.
- *
- *     const store = await openStore({ path: "data", size: "1GiB" });
- *     await store.put("greeting", "hello");          // durable when the promise resolves
- *     await store.get("greeting");                   // Uint8Array, or null
- *     await store.batch([{ type: "put", key: "a", value: "1" }, { type: "delete", key: "b" }]);
- *     await store.close();
- *
- * All writes of one turn of the event loop form one batch, and all waiting batches share one flush.
- *
- * Protocols with a log use `putRecord`, `records` and `getRecord`: a key can have two records, with positions and
- * headers.
- *
- * Operating errors are StoreErrors with a code. Programming errors are TypeErrors and RangeErrors. `get` and
- * `getRecord` reject with a programming error, and all other methods throw it.
- */
-import { type OnlyKnown, type OptionNames, refuseUnknownOptions } from "../config/known-options.ts";
-import { openNativeStore } from "../storage/native/open-native.ts";
-import {
-  DEFAULT_MERGE,
-  DIGEST_BUCKETS,
-  type MergeOptions,
-  NO_SCRUB,
-  type ScrubOptions,
-  type Store,
-  type StoreFacts,
-  type StoreSink,
-  type StoreStats,
-} from "../storage/store.ts";
-import { StoreError, statusError } from "../storage/errors.ts";
-import { refuseSurplus, refuseSurplusArguments } from "../callers/no-options.ts";
+/** The calls of a store on keys and values. It checks their arguments, and passes them to views, batches and transactions. */
+import { type OnlyKnown, refuseUnknownOptions } from "../config/known-options.ts";
+import type { MergeOptions, ScrubOptions, Store, StoreFacts, StoreStats } from "../storage/store.ts";
+import { refuseSurplusArguments } from "../callers/no-options.ts";
 import {
   BACKUP_NAMES,
   type BackupOptions,
@@ -40,108 +12,49 @@ import {
   restoreStore,
 } from "./backup.ts";
 import { EXPIRY_NAMES, type ExpiryOptions, expiryFrom, expiryOption, headerWithExpiry } from "./expiry.ts";
-import { sweepPeriodically } from "./expiry-sweep.ts";
 import { type Entry, iterateEntries, iterateKeys, orderedEntries } from "./iterate.ts";
-import { replayJournal } from "./journal.ts";
 import {
-  isOn,
-  maxPendingBytes,
-  transactionBounds,
   MERGE_NAMES,
   type MergeSettings,
   mergeOptions,
-  nativeOptions,
   SCRUB_NAMES,
   type ScrubSettings,
   scrubOptions,
-  type StoreOptions,
 } from "./options.ts";
 import { keysIn, queryOf, type Range, RangeIterator, type RangeOptions, type ValueOf } from "./range.ts";
-import { loadKey, readRecord } from "./reads.ts";
-import { openRestoreMark } from "./restore-mark.ts";
 import { Snapshot } from "./snapshot.ts";
 import { Transaction, Transactions } from "./transaction.ts";
 import { Batches } from "./batches.ts";
-import { CallBatch } from "./call-batch.ts";
+import { type CallBatch } from "./call-batch.ts";
 import {
   type BatchOperation,
   type Bytes,
   deletionOf,
-  headerOf,
-  infoOf,
-  keyBytes,
   keyOf,
-  positionOf,
   putOf,
-  type RecordInfo,
-  type RecordWrite,
   recordWriteOf,
-  type StoredRecord,
   valueOf,
   type Write,
 } from "./values.ts";
-import { MomentView, PresentView } from "./views.ts";
-import { type Bounds, type Change, type Engine, Writer } from "./writer.ts";
-import { MEDIUM, QUIET } from "../storage/native/disk-tools.ts";
-import { emitWarnings, placeWarningsOf } from "../storage/places/place.ts";
+import { MomentView, type PresentView } from "./views.ts";
+import { type Change, type Writer } from "./writer.ts";
 import { type Listing, listingOf } from "../callers/listing.ts";
 import { callersContext, copied } from "../callers/context.ts";
+import { RECORD_NAMES, RecordStore } from "./record-store.ts";
 
 const READS_AT_ONCE = 64;
 
-export { DIGEST_BUCKETS, type LostPlace, type StoreFacts, type StoreStats } from "../storage/store.ts";
-export type { CacheStats, MergeStats, ScrubStats, SpaceLevel, SpaceStats } from "../storage/store.ts";
-export { StoreError, type StoreErrorCode } from "../storage/errors.ts";
-export type { BackupOptions, BackupResult, RestoreOptions } from "./backup.ts";
-export type { ExpiryOptions } from "./expiry.ts";
-export type { Entry } from "./iterate.ts";
-export type { Listing } from "../callers/listing.ts";
-export type { Range, RangeEntry, RangeOptions, ValueOf } from "./range.ts";
-export type { Reader, Snapshot } from "./snapshot.ts";
-export type { Transaction } from "./transaction.ts";
-export type { Change } from "./writer.ts";
-export type { DamagedRecord, MergeSettings, ScrubSettings, Size, StoreOptions } from "./options.ts";
-export {
-  type BatchOperation,
-  type Bytes,
-  MAX_HEADER_BYTES,
-  MAX_KEY_BYTES,
-  type RecordInfo,
-  type RecordWrite,
-  type StoredRecord,
-} from "./values.ts";
-// The engine as a node uses it: batches and callbacks. Its keys are strings with one character per byte, made by
-// `rawKey`.
-export { type Key, rawKey } from "../base/key.ts";
-export {
-  emptyLoadedKey,
-  HEADER_BYTES,
-  type LoadedKey,
-  type NativeStoreOptions,
-  type ReleasedStore as Store,
-  type SlotView,
-  StoreOpenError,
-  type StoreSink,
-  type StoreStatus,
-} from "../storage/index.ts";
-export { openNativeStore } from "./native.ts";
-
-/** A record may be written as it was read, and a deletion may be made from an entry. */
-const RECORD_NAMES: OptionNames<StoredRecord> = {
-  position: true,
-  floor: true,
-  header: true,
-  value: true,
-  lsn: true,
-  valueBytes: true,
-};
+/** A deletion may be made from an entry. */
 const OPERATION_NAMES = { type: true, key: true, value: true, record: RECORD_NAMES, ...EXPIRY_NAMES } as const;
-const MARK_NAMES = { position: true, header: true, decided: true } as const;
 
 /** What `update` does with a key: a new value, null to delete the key, or undefined to leave it as it is. */
 export type Updated = Bytes | null | undefined;
 
-export class KvStore {
+/**
+ * A durable key-value store in your process, from `openStore`. All writes of one turn of the event loop form one batch,
+ * and all waiting batches share one fsync.
+ */
+export class KvStore extends RecordStore {
   /** Properties of the store and results of its recovery: paths, I/O mode, durability, losses. */
   readonly facts: StoreFacts;
   /** Longest value, in bytes. */
@@ -160,9 +73,11 @@ export class KvStore {
 
   /** Use openStore. @internal */
   constructor(present: PresentView, controls: { merge: MergeOptions; scrub: ScrubOptions }) {
+    const batches = new Batches(present);
+    super(present, batches);
     const { store, turn, bounds } = present.writer;
     this.#writer = present.writer;
-    this.#batches = new Batches(present);
+    this.#batches = batches;
     this.#present = present;
     this.#transactions = new Transactions(present);
     this.facts = store.facts;
@@ -471,78 +386,6 @@ export class KvStore {
     return this.#turn.drain();
   }
 
-  // ---- Two records per key, for protocols with a log
-
-  /**
-   * Stores one of the two records of a key. `get` and `peek` return the one with the higher position. Rejects like
-   * `put`.
-   *
-   * @example
-   * ```js
-   * await store.putRecord("log", { position: 1, value: "chosen" });
-   * await store.putRecord("log", { position: 2, floor: 1, value: "proposed" });
-   * store.records("log").length; // => 2
-   * ```
-   */
-  putRecord(key: Bytes, record: RecordWrite): Promise<void> {
-    refuseUnknownOptions("putRecord", record, RECORD_NAMES);
-    return this.#batches.write([check({ type: "record", key, record })]);
-  }
-
-  /**
-   * Replaces the header of a record in memory. This writes nothing, and a restart can undo it. `decided` declares the
-   * key's record at the lower position obsolete: merge may then remove the obsolete record and make the new header
-   * durable.
-   *
-   * @example
-   * ```js
-   * await store.putRecord("log", { position: 1, value: "proposed" });
-   * await store.markRecord("log", { position: 1, header: Uint8Array.of(1), decided: true });
-   * ```
-   */
-  markRecord(key: Bytes, mark: { position: number; header: Uint8Array; decided: boolean }): Promise<void> {
-    refuseUnknownOptions("markRecord", mark, MARK_NAMES);
-    const inner = keyOf(key);
-    const position = positionOf(mark.position);
-    const floor = mark.decided ? position : Math.max(0, position - 1);
-    return this.#writer.write([
-      { kind: "mark", key: inner, position, floor, header: headerOf(mark.header), value: null },
-    ]);
-  }
-
-  /**
-   * The records of a key without their values: none, one or two, by rising position. Throws like `peek`.
-   *
-   * @example
-   * ```js
-   * await store.putRecord("log", { position: 7, value: "entry" });
-   * store.records("log").map(({ position }) => position); // => [7]
-   * ```
-   */
-  records(key: Bytes): readonly RecordInfo[] {
-    const inner = keyOf(key);
-    if (inner.length > 0xffff) return [];
-    this.#turn.check();
-    const loaded = loadKey(this.#store, inner);
-    return loaded.slot.slice(0, loaded.slots).map(infoOf);
-  }
-
-  /**
-   * The record at a position, or the newest one, with its value. Null: there is none. Rejects like `get`.
-   *
-   * @example
-   * ```js
-   * await store.putRecord("log", { position: 7, value: "entry" });
-   * (await store.getRecord("log")).position; // => 7
-   * ```
-   */
-  async getRecord(key: Bytes, position: number | "newest" = "newest"): Promise<StoredRecord | null> {
-    const inner = keyOf(key);
-    const at = position === "newest" ? position : positionOf(position);
-    if (inner.length > 0xffff) return null;
-    return this.#turn.call(() => this.#present.whenWhole(inner, () => readRecord(this.#store, this.#turn, inner, at)));
-  }
-
   // ---- Iteration
 
   /**
@@ -611,23 +454,6 @@ export class KvStore {
     return this.entries();
   }
 
-  /**
-   * The digests of `count` buckets from `first` on. The hash of a key determines its bucket. Two stores with the same
-   * keys, positions and records have the same digests, whatever their history.
-   *
-   * @example
-   * ```js
-   * store.digests(0, 16).length; // => 16
-   * ```
-   */
-  digests(first = 0, count = DIGEST_BUCKETS - first): BigUint64Array {
-    this.#turn.check();
-    positionOf(first);
-    positionOf(count);
-    if (first + count > DIGEST_BUCKETS) throw new RangeError(`there are ${DIGEST_BUCKETS} buckets`);
-    return this.#store.digests(first, count);
-  }
-
   // ---- Backups
 
   /**
@@ -677,21 +503,6 @@ export class KvStore {
    */
   stats(): StoreStats {
     return this.#store.stats();
-  }
-
-  /**
-   * Every write with an `lsn` up to this number is durable. Keep the number elsewhere and compare it after a restart. A
-   * lower watermark after the restart shows that the store has lost writes, for example because an old copy was
-   * restored.
-   *
-   * @example
-   * ```js
-   * await store.put("greeting", "hello");
-   * store.watermark() >= store.records("greeting")[0].lsn; // => true
-   * ```
-   */
-  watermark(): number {
-    return this.#store.watermark();
   }
 
   /**
@@ -778,7 +589,7 @@ export class KvStore {
   }
 }
 
-refuseSurplusArguments(KvStore.prototype, {
+refuseSurplusArguments<Omit<KvStore, keyof RecordStore>>(KvStore.prototype, {
   peek: 1,
   get: 1,
   getMany: 1,
@@ -795,17 +606,11 @@ refuseSurplusArguments(KvStore.prototype, {
   batch: 1,
   flush: 0,
   drain: 0,
-  putRecord: 2,
-  markRecord: 2,
-  records: 1,
-  getRecord: 2,
   keys: 1,
   entries: 1,
-  digests: 2,
   backup: 2,
   restore: 2,
   stats: 0,
-  watermark: 0,
   setMerge: 1,
   pauseMerge: 0,
   resumeMerge: 0,
@@ -838,78 +643,5 @@ function check(operation: BatchOperation): Write {
     }
     default:
       throw new TypeError("an operation of a batch is a put, a delete or a record");
-  }
-}
-
-/** The limits that depend on the extent size (D1, D6). */
-function boundsOf(facts: StoreFacts, maxValueBytes: number, given: ReturnType<typeof transactionBounds>): Bounds {
-  const extentBytes = Math.min(...facts.volumes.map((volume) => volume.extentBytes));
-  return {
-    maxValueBytes: Math.min(maxValueBytes, Math.floor(extentBytes / 4)),
-    maxBatchBytes: Math.floor(extentBytes / 8),
-    ...given,
-    maxTransactionBytes: Math.max(given.maxTransactionBytes, Math.floor(extentBytes / 8)),
-  };
-}
-
-const DEFAULT_MAX_VALUE_BYTES = 16 << 20;
-
-/**
- * Opens a store, or creates it. Rejects with a StoreError and leaves nothing open: "locked", "foreign", "corrupt",
- * "corrupt-superblock", "no-space", "bad-size", "bad-path", "bad-options", "no-access", "io" or "no-addon". An open
- * store keeps the process alive only while an answer is outstanding.
- *
- * @example
- * ```js
- * import { openStore } from "plogdb/storage";
- *
- * const store = await openStore({ path: "data", size: "64MiB" });
- * await store.put("greeting", "hello");
- * await store.close();
- * ```
- */
-export async function openStore(options: StoreOptions): Promise<KvStore> {
-  // oxlint-disable-next-line prefer-rest-params -- a rest parameter would let the compiler accept them
-  refuseSurplus("openStore", arguments, 1);
-  const native = nativeOptions(options);
-  const [pendingBytes, given, ordered, preload] = [
-    maxPendingBytes(options),
-    transactionBounds(options),
-    isOn(options, "ordered"),
-    isOn(options, "preload"),
-  ];
-  let turn: CallBatch | null = null;
-  const inContext = callersContext();
-  const sink: StoreSink = {
-    onDurable: (token, status) => turn?.onDurable(token, status),
-    onRead: (tag, status, value) => turn?.onRead(tag, status, value),
-    onFailed: (message) => {
-      turn?.onFailed(message);
-      inContext(() => options.onFailed?.(statusError("failed", message)));
-    },
-    onDamaged: (key, position) => inContext(() => options.onDamaged?.({ key: keyBytes(key), position })),
-  };
-  const store = await new Promise<Engine>((resolve, reject) => {
-    // `maxValue` limits the values of callers, and not the journal.
-    openNativeStore({ ...native, maxValueBytes: DEFAULT_MAX_VALUE_BYTES }, sink, (error, opened) => {
-      if (opened !== null) resolve(opened);
-      else reject(new StoreError(error?.code ?? "io", error?.message ?? "the store did not open", error));
-    });
-  });
-  if (native[MEDIUM] === undefined && native[QUIET] !== true)
-    emitWarnings(placeWarningsOf(store.facts, native.volumes));
-  const bounds = boundsOf(store.facts, native.maxValueBytes ?? DEFAULT_MAX_VALUE_BYTES, given);
-  turn = new CallBatch(store, { atomicBytes: bounds.maxBatchBytes, maxPendingBytes: pendingBytes });
-  const present = new PresentView(new Writer(store, turn, bounds, (writer) => sweepPeriodically(new WeakRef(writer))));
-  const opened = new KvStore(present, { merge: native.merge ?? DEFAULT_MERGE, scrub: native.scrub ?? NO_SCRUB });
-  try {
-    await present.writer.gate.exclusive(() => replayJournal(present.writer, native.acceptLoss === true));
-    await openRestoreMark(present.writer, native.acceptLoss === true);
-    if (preload) store.bulk.loadCache();
-    if (ordered) await present.order();
-    return opened;
-  } catch (error) {
-    await opened.close();
-    throw error;
   }
 }
