@@ -103,6 +103,10 @@ function addClusterAdmin(program: Command, cluster: Command): void {
   asking(cluster.command("status"), "show the state of every node: votes, missing updates, verification, scrub").action(
     async (flags: ClusterFlags) => finish(await (await adminCommands()).clusterStatus(flags, makeOutput(flags))),
   );
+  asking(cluster.command("load"), "show the requests and bytes of each user, and the busiest prefixes").action(
+    async (flags: ClusterFlags) =>
+      finish(await (await import("../tools/load/cluster-load.ts")).clusterLoad(flags, makeOutput(flags))),
+  );
   asking(cluster.command("wait"), "wait until all nodes vote, are up to date and have loaded their values")
     .option("--timeout <seconds>", "give up after this time", "3600")
     .action(async (flags: ClusterFlags & { timeout: string }) =>

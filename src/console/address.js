@@ -1,6 +1,6 @@
 /** The address of a view, behind the # of the page: `#keys?database=0&prefix=user%3A&key=user%3A7`. */
 
-export const VIEWS = ["health", "keys", "clients", "slow"];
+export const VIEWS = ["health", "keys", "load", "clients", "slow"];
 
 /**
  * @typedef {object} KeysPlace

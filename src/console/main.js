@@ -14,6 +14,7 @@ import { KeyView } from "./key-view.js";
 import { Listing } from "./listing.js";
 import { CLIENTS, EVENTS, HOT_KEYS, SLOW_COMMANDS, SLOW_GROUPS, USAGE, USERS } from "./listings.js";
 import { LiveTable } from "./live-table.js";
+import { LOAD_OF_PREFIXES, LOAD_OF_USERS } from "./load-causes.js";
 import { historyOf, loadBetween } from "./load.js";
 import {
   DISK_COLUMNS,
@@ -61,6 +62,7 @@ const keyView = new KeyView();
 const listings = {
   health: [new Listing(EVENTS)],
   keys: [new Listing(HOT_KEYS), keyView, new Listing(USAGE)],
+  load: [new Listing(LOAD_OF_USERS), new Listing(LOAD_OF_PREFIXES)],
   clients: [new Listing(USERS), new Listing(CLIENTS)],
   slow: [new Listing(SLOW_GROUPS), new Listing(SLOW_COMMANDS)],
 };

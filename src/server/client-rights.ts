@@ -88,6 +88,7 @@ function rightsOf(context: ServerContext, client: RequestClient): ClientRights {
     doubt: () => users.doubtAbout(user),
     confirm: () => (user === null ? Promise.resolve() : users.confirm(user.name)),
     count: (name, keys) => client.count(name, keys),
+    traffic: context.trafficOf(client),
     leave: () => context.clients.delete(client),
   };
 }

@@ -76,7 +76,7 @@ export async function openWithPorts(
     if (httpTls !== null) http.renewCertificates(httpTls);
   };
   watchCertificates({ config: () => config, renew, secrets: replica.secrets, vitals, log, clock: services.background });
-  every(services.background, FADE_MS, () => vitals.hotKeys.fade(clock.tick()));
+  every(services.background, FADE_MS, () => vitals.age());
   const close = async (): Promise<void> => {
     feed.close();
     resp.dropAll();

@@ -5,6 +5,7 @@ import type { NameSpan } from "../replica/group-names.ts";
 import type { Address } from "../config/index.ts";
 import type { KeyHold } from "./backup/restore-hold.ts";
 import type { Doubt } from "./common/lease.ts";
+import type { Counts } from "./monitoring/traffic.ts";
 import type { ChangeFeed } from "./notifications/change-feed.ts";
 import type { RunningNode } from "./replica.ts";
 import type { Services } from "./services.ts";
@@ -44,6 +45,8 @@ export interface ClientRights {
   confirm(): Promise<unknown>;
   /** Counts a call for operators. */
   count(name: string, keys: () => readonly Key[]): void;
+  /** The session adds its requests and bytes, also those that are refused. */
+  readonly traffic: Counts;
   /** The connection has ended. */
   leave(): void;
 }

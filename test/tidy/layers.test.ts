@@ -44,7 +44,7 @@ const ORDERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   "src/services/": [["common"], ["keys", "notifications", "monitoring"], ["backup", "orders"], ["*"]],
   "src/redis/": [["resp"], ["rdb"], ["limits.ts"], ["plans"], ["commands"], ["access"], ["calls"], ["scripts"]],
   "src/server/": [["state"], ["monitoring", "calls"], ["commands"], ["connection"], ["http", "warm-up"], ["*"]],
-  "src/tools/": [["common"], ["disk", "transfer"], ["replace"]],
+  "src/tools/": [["common"], ["disk", "load", "transfer"], ["replace"]],
   "src/tools/transfer/": [["backup"], ["redis"]],
 };
 

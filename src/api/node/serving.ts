@@ -56,6 +56,7 @@ const ALL_RIGHTS: ClientRights = {
   doubt: () => null,
   confirm: () => Promise.resolve(),
   count: () => undefined,
+  traffic: { requests: 0, receivedBytes: 0, sentBytes: 0 },
   leave: () => undefined,
 };
 

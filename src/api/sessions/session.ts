@@ -264,6 +264,11 @@ export class Session implements WireSink, FrameReceiver {
     given: AbortController | undefined,
   ): void {
     const id = bytes.readUInt32LE(0);
+    const traffic = this.#client?.rights.traffic;
+    if (traffic !== undefined) {
+      if (name !== "ping") traffic.requests++;
+      traffic.receivedBytes += bytes.length;
+    }
     let waits: boolean;
     try {
       if (isRequest(name)) checked(ruleOf(name).shape, values);
@@ -359,6 +364,7 @@ export class Session implements WireSink, FrameReceiver {
   #send(id: number, message: Reply | Notice): number {
     if (this.#state === "ended") return 1;
     const bytes = encodeReply(id, message);
+    if (this.#client !== null) this.#client.rights.traffic.sentBytes += bytes.length;
     if (this.#wire.waitingBytes > MOST_UNREAD_BYTES) this.cut();
     else this.#frames.add(FRAME_DATA, [bytes]);
     return bytes.length;

@@ -57,6 +57,12 @@ class SelectorRights {
     return false;
   }
 
+  readsAllUnder(start: string): boolean {
+    return this.#patterns.some(
+      ({ prefix, permission }) => (permission & READ) !== 0 && prefix !== undefined && start.startsWith(prefix),
+    );
+  }
+
   /** As in Redis, a pattern is allowed only if a rule has the same text. */
   hasChannel(name: string, isPattern: boolean): boolean {
     return this.selector.channels.some((one) => one === "*" || (isPattern ? one === name : globMatches(one, name)));
@@ -211,6 +217,11 @@ export class Rights {
   mayRead(key: Key): boolean {
     if (this.seesAll) return true;
     return this.#selectors.some((one) => one.hasDatabase(databaseOf(key)) && one.hasKey(clientBytes(key), READ));
+  }
+
+  /** True if one pattern of the form `~prefix*` covers all keys that begin like this one. */
+  mayReadAllUnder(start: Key): boolean {
+    return this.#selectors.some((one) => one.hasDatabase(databaseOf(start)) && one.readsAllUnder(clientBytes(start)));
   }
 
   get mayWriteAll(): boolean {

@@ -73,6 +73,11 @@ export class RespParser implements Arguments {
     return this.#queue.length + (this.#missing > 0 ? this.#heldBytes : 0);
   }
 
+  /** Bytes of the arguments of the present command. */
+  get commandBytes(): number {
+    return this.#commandBytes;
+  }
+
   get hasIncompleteCommand(): boolean {
     return this.#missing > 0 || this.#queue.length > 0;
   }
@@ -215,7 +220,10 @@ export class RespParser implements Arguments {
     if (words === null) return this.#fail("unbalanced quotes in request");
     if (words.length === 0) return null;
     if (words.length > this.#limits.maxArguments) return this.#tooMany(words.length);
-    for (const word of words) this.#add(word, 0, word.length);
+    for (const word of words) {
+      this.#add(word, 0, word.length);
+      this.#commandBytes += word.length;
+    }
     return "command";
   }
 

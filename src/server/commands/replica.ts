@@ -3,6 +3,7 @@
  * give up data that two replicas have lost (P31), and start a full comparison with the peers (P28). Others change the
  * cluster: they drain and replace nodes, and move slots.
  */
+import { assert } from "../../base/assert.ts";
 import { error } from "../../redis/plans/data-plan.ts";
 import type { MoveCommand } from "../../services/orders/move-slots.ts";
 import { replicaStatus } from "../../services/monitoring/replica-status.ts";
@@ -10,9 +11,10 @@ import { mapText } from "../../map/index.ts";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.ts";
 import type { Arguments } from "../../redis/resp/stored-arguments.ts";
 import { SYNTAX_ERROR, wordsFrom } from "../../redis/plans/arguments.ts";
+import { loadReport } from "../monitoring/shown-load.ts";
 import { BACKUP_ENTRIES } from "./backup.ts";
 import { RESTORE_ENTRY } from "./restore.ts";
-import { ADMIN, ANY_TIME, flags, help, VARYING } from "../../redis/plans/command-entry.ts";
+import { ADMIN, ANY_TIME, FILTERED, flags, help, VARYING } from "../../redis/plans/command-entry.ts";
 import { type AskPlan, change, type Handler, LOADING, reply, keylessEntries } from "../calls/plan.ts";
 
 const ownStatus = reply((out, { node }) => {
@@ -81,6 +83,12 @@ const acceptLoss = ask((answer, { service }) => answer(service.acceptLoss() ? "O
 const largest = ask((answer, { slotSizes }) => {
   void slotSizes.largestEntry().then((bytes) => answer(typeof bytes === "string" ? REFUSED + bytes : String(bytes)));
 });
+
+const load: Handler = (_args, { user }) =>
+  ask((answer, { queries }) => {
+    assert(user !== null, "only a user runs REPLICA");
+    void loadReport(queries, user.rights).then((report) => answer(JSON.stringify(report)));
+  });
 
 const restart = change((out, _client, server) => {
   out.simple("OK");
@@ -183,6 +191,14 @@ const REPLICA = [
       VARYING,
     ],
     ["replica|learner", 3, "0.1.0", "Makes this node a learner, which does not vote, or a voter again.", learner],
+    [
+      "replica|load",
+      2,
+      "0.11.0",
+      "Returns the users and prefixes that cause the load of all nodes, as JSON.",
+      load,
+      { ...VARYING, ...FILTERED },
+    ],
     ["replica|map", 2, "0.1.0", "Returns the cluster map, as JSON.", () => map, VARYING],
     [
       "replica|facts",

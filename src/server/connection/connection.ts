@@ -30,6 +30,7 @@ import { ownCopy, packedCopy } from "../../buffers/kept-buffers.ts";
 import type { ByteStream } from "../../net/byte-stream.ts";
 import type { Command } from "../../redis/plans/command-table.ts";
 import { error } from "../../redis/plans/data-plan.ts";
+import type { Counts } from "../../services/monitoring/traffic.ts";
 import type { Audience, Delivery } from "../../services/notifications/subscriptions.ts";
 import type { Dispatcher } from "../commands/dispatch.ts";
 import { OK, type PendingPlan, type Plan } from "../calls/plan.ts";
@@ -65,6 +66,8 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
   /** The rights under which the client has filled its cache. */
   #cachedUnder: User["rights"] | undefined;
   #password: Login["password"];
+  /** That of its user. */
+  #traffic: Counts;
   #isDismissed = false;
   readonly #messages: MessageQueue;
   readonly #context: ServerContext;
@@ -112,6 +115,7 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
     this.remoteAddress = `${socket.remoteAddress ?? context.config.unixSocket ?? "?"}:${String(socket.remotePort ?? 0)}`;
     this.#onGone = onGone;
     this.#cachedUnder = this.user?.rights;
+    this.#traffic = context.trafficOf(this);
     const { parser, unauthenticatedParser } = context.limits;
     this.#parser = new RespParser(this.user === null ? unauthenticatedParser : parser);
     this.#pipeline = new Pipeline(context, this, this.#parser);
@@ -238,6 +242,7 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
   authenticateAs(user: User | null, password?: Login["password"]): void {
     this.#password = password;
     this.user = user;
+    this.#traffic = this.#context.trafficOf(this);
     this.#checkCache();
     const { monitors, feed, users } = this.#context;
     if (!users.mayRun(user, "monitor")) monitors.delete(this);
@@ -431,6 +436,8 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
       this.#parser.hasIncompleteCommand && (this.isInPipeline || command?.runsDuringRecovery !== true);
     if (this.tracker !== null) context.tracking.onCommand(this, this.tracker, command, this.#parser);
     context.counters.commands++;
+    this.#traffic.requests++;
+    this.#traffic.receivedBytes += this.#parser.commandBytes;
     if (command !== null) {
       if (context.monitors.size > 0) showMonitors(this, this.#parser, command, context);
       command.calls++;
@@ -540,6 +547,7 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
     const hasMessages = this.#messages.bytes > 0 && !this.#isUserInDoubt();
     if (hasMessages && !(pipeline.mayCauseMessages && this.#messages.wait())) this.#messages.writeTo(out);
     counters.outputBytes += out.length;
+    this.#traffic.sentBytes += out.length;
     if (pipeline.order.hasFailed && this.state.beginsCommands)
       this.#failurePause ??= new FailurePause(this.#context.clock, this, this.#context.limits.maxOutputBytes / 2);
     if (this.#trickle !== null) this.#checkTrickle(this.#trickle);

@@ -165,7 +165,7 @@ export class RespListener {
   #checkConnectionsEvery(periodMs: number, lingerMs: number): void {
     if (this.#timer !== null) clearInterval(this.#timer);
     this.#timer = setInterval(() => {
-      this.#context.vitals.hotKeys.fade(performance.now());
+      this.#context.vitals.age();
       usedBytes(this.#context);
       this.#context.rates.update(this.#context.counters, Date.now());
       for (const connection of this.#connections) connection.closeIfStalled(lingerMs);

@@ -273,8 +273,8 @@ export class Pipeline implements OrderOwner, WorkOwner {
     const pending = this.#append(plan);
     pending.inputBytes = plan.kind === "program" && plan.timeoutMs !== null ? 0 : bytes;
     admission.addBytes(pending.inputBytes);
-    if ("key" in plan) vitals.hotKeys.note(plan.key);
-    else for (const key of plan.keys) vitals.hotKeys.note(key);
+    if ("key" in plan) vitals.noteKey(plan.key);
+    else for (const key of plan.keys) vitals.noteKey(key);
     pending.addsDebt = this.#brakeTicks() > 0 && mayLeaveGarbage(plan);
     const isFirst = this.order.add(pending, plan);
     // A command that stays alone starts at once, and needs no copy of its arguments.

@@ -12,7 +12,7 @@ import type { Key } from "../../base/key.ts";
 import { type AccessRefusal, type Credentials, logIn } from "../state/access/logins.ts";
 import type { ServerContext } from "../state/server-context.ts";
 import type { Login, User } from "../state/users.ts";
-import { clientOf } from "./http-clients.ts";
+import { clientOf, requestUsers } from "./http-clients.ts";
 import { HttpError, refused } from "./http-error.ts";
 import type { RequestTarget } from "./request-target.ts";
 import { recovering } from "./key-operations.ts";
@@ -62,9 +62,34 @@ function credentialsOf({ headers }: IncomingMessage): Credentials | null {
 export async function loginOf(context: ServerContext, request: IncomingMessage): Promise<Login> {
   const client = clientOf(context, request);
   const login = await logIn(credentialsOf(request), client, context);
-  if (!("code" in login)) return (client.login = login);
+  if (!("code" in login)) {
+    requestUsers.set(request, login.user);
+    return (client.login = login);
+  }
   if (login.code === "WRONGPASS") context.counters.failedHandshakes++;
   throw errorOf(login);
+}
+
+/**
+ * For a page that needs no login, and has a part that does. Null: the request may not run `command`. Without credentials it never
+ * waits, so that monitoring also works in an outage.
+ */
+export async function optionalUser(
+  context: ServerContext,
+  request: IncomingMessage,
+  target: RequestTarget,
+  command: string,
+): Promise<User | null> {
+  const { users } = context;
+  try {
+    const user = credentialsOf(request) === null ? users.initial : (await loginOf(context, request)).user;
+    if (user === null || !users.knowsRulesOf(user) || users.doubtAbout(user) !== null) return null;
+    if (user.rules.passwords === null) checkHost(context, target); // a web page could be this user
+    return users.mayRun(user, command) ? user : null;
+  } catch (error) {
+    if (error instanceof HttpError) return null;
+    throw error;
+  }
 }
 
 /** Throws an HttpError unless the user may send this Redis command now. */

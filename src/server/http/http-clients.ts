@@ -3,11 +3,16 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
 import { RequestClient } from "../state/access/request-client.ts";
 import type { ServerContext } from "../state/server-context.ts";
+import type { User } from "../state/users.ts";
 import { targetOf } from "./request-target.ts";
 
 const clients = new WeakMap<Duplex, RequestClient>();
 /** The latest response of each connection. */
 export const lastResponses = new WeakMap<Duplex, ServerResponse>();
+/** The user of each request that has logged in. */
+export const requestUsers = new WeakMap<IncomingMessage, User>();
+/** The bytes of each connection that are counted already. */
+const countedBytes = new WeakMap<Duplex, { readonly bytesRead: number; readonly bytesWritten: number }>();
 
 export function clientOf(context: ServerContext, { socket }: IncomingMessage): RequestClient {
   return clients.getOrInsertComputed(socket, () => {
@@ -31,6 +36,20 @@ export function admitClient(context: ServerContext, request: IncomingMessage): b
   context.clients.add(client);
   request.socket.once("close", () => context.clients.delete(client));
   return true;
+}
+
+/** Counts a request for its user when it has ended, with the bytes that its connection has moved since the last one. */
+export function countRequest(context: ServerContext, request: IncomingMessage, response: ServerResponse): void {
+  const { socket } = request;
+  response.once("close", () => {
+    const before = countedBytes.get(socket) ?? { bytesRead: 0, bytesWritten: 0 };
+    const { bytesRead, bytesWritten } = socket;
+    countedBytes.set(socket, { bytesRead, bytesWritten });
+    const traffic = context.trafficOf({ user: requestUsers.get(request) ?? null, isPeer: false });
+    traffic.requests++;
+    traffic.receivedBytes += bytesRead - before.bytesRead;
+    traffic.sentBytes += Math.max(0, bytesWritten - before.bytesWritten); // a closed socket drops its unsent bytes
+  });
 }
 
 /** A request that has arrived and does not wait may have taken effect, so it gets its response. */

@@ -23,6 +23,7 @@ import type {
 import type { ClusterQueries } from "../../services/monitoring/cluster-queries.ts";
 import { leastCopies } from "../../services/monitoring/copies.ts";
 import { problemsOfCluster } from "../../services/monitoring/problems.ts";
+import { LOAD_COMMAND, loadReport } from "../monitoring/shown-load.ts";
 import type { ServerContext } from "../state/server-context.ts";
 import type { User } from "../state/users.ts";
 import { accessOf, checkHost, type Permit } from "./access.ts";
@@ -69,6 +70,12 @@ const ROUTES: readonly Route[] = [
   { path: "/v1/events", methods: READING, run: eventsReport },
   { path: "/v1/users", methods: READING, needs: "acl|list", run: usersReport },
   { path: "/v1/slowlog", methods: READING, needs: "slowlog|get", run: slowReport },
+  {
+    path: "/v1/load",
+    methods: READING,
+    needs: LOAD_COMMAND,
+    run: (call) => loadReport(call.queries, call.user.rights),
+  },
   { path: "/v1/hotkeys", methods: READING, needs: "hotkeys", run: hotKeysReport },
   { path: "/v1/usage", methods: READING, query: ["prefix="], run: usageReport },
   { path: "/v1/scan", methods: READING, query: ["match=", "database=", "cursor="], run: scanReport },

@@ -10,10 +10,10 @@ import type { Logger } from "pino";
 import type { Address, TlsFiles } from "../../config/index.ts";
 import type { ServerLimits } from "../../redis/limits.ts";
 import { type Check, readinessChecks, settledCheck } from "../../services/monitoring/readiness.ts";
-import { loginOf } from "./access.ts";
+import { loginOf, optionalUser } from "./access.ts";
 import { CONSOLE_HEADERS, consoleFile, consolePage } from "./console-files.ts";
 import { clusterRoute, respondCluster } from "./http-cluster.ts";
-import { admitClient, lastResponses } from "./http-clients.ts";
+import { admitClient, countRequest, lastResponses } from "./http-clients.ts";
 import { HttpConnections } from "./http-connections.ts";
 import { HttpError } from "./http-error.ts";
 import { HttpKeys } from "./http-keys.ts";
@@ -24,6 +24,7 @@ import { AUTHENTICATE, sendError } from "./responses.ts";
 import { UnreadOutput } from "./unread-output.ts";
 import { listenOn } from "../connection/listener.ts";
 import { metricsText } from "../monitoring/metrics.ts";
+import { LOAD_COMMAND } from "../monitoring/shown-load.ts";
 import type { ServerContext } from "../state/server-context.ts";
 import { secureOptions, serverOptions } from "../../services/common/tls.ts";
 
@@ -50,6 +51,7 @@ const PATHS = [
   "/v1/events",
   "/v1/users",
   "/v1/slowlog",
+  "/v1/load",
   "/v1/hotkeys",
   "/v1/scan",
   "/v1/plog/NAME",
@@ -177,6 +179,7 @@ export class HttpListener {
     lastResponses.set(request.socket, response);
     const target = targetOf(request);
     const isForData = target.path.startsWith("/v1/");
+    if (isForData) countRequest(this.#context, request, response);
     if (isForData && !admitClient(this.#context, request)) {
       this.#warnOfLimit();
       response.setHeader("connection", "close");
@@ -205,7 +208,7 @@ export class HttpListener {
       void this.#respondFront(request, response);
       return;
     }
-    sendText(request, response, this.#answer(request, target));
+    void this.#answer(request, target).then((answer) => sendText(request, response, answer));
   }
 
   /** Browsers get the console, if their user may use it. Programs get text, which needs no authentication. */
@@ -227,7 +230,8 @@ export class HttpListener {
     }
   }
 
-  #answer({ method }: IncomingMessage, target: RequestTarget): Answer {
+  async #answer(request: IncomingMessage, target: RequestTarget): Promise<Answer> {
+    const { method } = request;
     const { path, query } = target;
     if (method !== "GET" && method !== "HEAD") return WRONG_METHOD;
     const mistake = mistakeInCheck(target);
@@ -241,8 +245,11 @@ export class HttpListener {
           query.has("verbose"),
           query.has("settled") ? [settledCheck(this.#context.node)] : [],
         );
-      case "/metrics":
-        return { status: 200, type: "text/plain; version=0.0.4; charset=utf-8", text: metricsText(this.#context) };
+      case "/metrics": {
+        const viewer = await optionalUser(this.#context, request, target, LOAD_COMMAND);
+        const text = metricsText(this.#context, viewer?.rights ?? null);
+        return { status: 200, type: "text/plain; version=0.0.4; charset=utf-8", text };
+      }
       default: {
         const file = consoleFile(path);
         if (file !== null) return { status: 200, ...file, headers: CONSOLE_HEADERS };

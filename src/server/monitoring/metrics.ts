@@ -1,9 +1,10 @@
 /**
  * /metrics: the statistics of server and node in the text format of Prometheus. There is no client library, because it
- * would only copy numbers that exist elsewhere. Nothing is reported per key.
+ * would only copy numbers that exist elsewhere. Only the series of the load name users and prefixes.
  */
 import { SICKNESSES } from "../../base/health.ts";
 import { NUMBERS } from "../../node/index.ts";
+import type { Rights } from "../../redis/access/rights.ts";
 import type { Histogram } from "../../services/monitoring/histogram.ts";
 import { snakeCase } from "./info.ts";
 import { RULES } from "../../services/monitoring/problems.ts";
@@ -13,6 +14,7 @@ import type { ServerContext } from "../state/server-context.ts";
 import { PLOGDB_VERSION } from "../../services/common/version.ts";
 import { SERVER_COUNTERS } from "../state/server-counters.ts";
 import { shownMemoryLimit } from "./memory-limit.ts";
+import { shownLoad } from "./shown-load.ts";
 
 type Kind = "counter" | "gauge";
 
@@ -45,9 +47,11 @@ function escapeLabel(text: string): string {
   return text.replaceAll(/["\\\n]/g, (character) => (character === "\n" ? "\\n" : `\\${character}`));
 }
 
-export function metricsText(context: ServerContext): string {
+/** `viewer` is null if the scraper may not see the causes of the load. */
+export function metricsText(context: ServerContext, viewer: Rights | null): string {
   const page = new Page();
   serverMetrics(page, context);
+  if (viewer !== null) loadMetrics(page, context, viewer);
   nodeMetrics(page, context);
   backgroundMetrics(page, context);
   healthMetrics(page, context);
@@ -82,6 +86,27 @@ function serverMetrics(page: Page, context: ServerContext): void {
   }
   page.histogram("plogdb_read_seconds", "Seconds from a read's arrival to its reply.", context.vitals.readLatency);
   page.histogram("plogdb_write_seconds", "Seconds from a write's arrival to its reply.", context.vitals.writeLatency);
+}
+
+function loadMetrics(page: Page, { vitals }: ServerContext, viewer: Rights): void {
+  const { users, prefixes } = shownLoad(vitals.traffic.report(), viewer);
+  for (const [field, help] of [
+    ["requests", "Requests of each user, at all ports."],
+    ["receivedBytes", "Bytes that each user has sent to this node."],
+    ["sentBytes", "Bytes that this node has sent to each user."],
+  ] as const) {
+    const name = `plogdb_user_${snakeCase(field)}_total`;
+    page.head(name, "counter", help);
+    for (const user of users) page.labelled(name, { user: user.name }, user.total[field]);
+  }
+  const name = "plogdb_prefix_operations_per_second";
+  page.head(
+    name,
+    "gauge",
+    "Operations per second on the keys of the busiest prefixes in the last minute, from a sample.",
+  );
+  for (const { prefix, database, operationsPerSecond } of prefixes)
+    page.labelled(name, { database: String(database), prefix }, operationsPerSecond);
 }
 
 function nodeMetrics(page: Page, context: ServerContext): void {

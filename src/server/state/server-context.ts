@@ -7,12 +7,13 @@ import { KnownMap } from "../../node/index.ts";
 import type { KeyService, Now } from "../../replica/service.ts";
 import { Admission } from "../../services/common/admission.ts";
 import { realPlatform } from "../../services/common/platform.ts";
+import { type Counts, NO_LOGIN, PEER_CLIENTS } from "../../services/monitoring/traffic.ts";
 import { Vitals } from "../../services/monitoring/vitals.ts";
 import type { Services } from "../../services/services.ts";
 import { DEFAULT_ROUNDS } from "./round-tuning.ts";
 import { zeroCounters } from "./server-counters.ts";
 import { ChangeFeed } from "../../services/notifications/change-feed.ts";
-import type { Client } from "./client.ts";
+import type { AnyClientFacts, Client } from "./client.ts";
 import type { CommandTable } from "../../redis/plans/command-table.ts";
 import { InputShare } from "./input-share.ts";
 import { OutputBudget } from "./output-budget.ts";
@@ -176,6 +177,7 @@ export class ServerContext {
 
   #followUsers(): void {
     this.users.onChange = () => {
+      this.vitals.traffic.forgetUnless((name) => this.users.find(name) !== null);
       for (const client of this.clients) client.onUsersChanged();
     };
     this.restoreHold.onAnswer = () => this.gate.wakeAll();
@@ -185,6 +187,11 @@ export class ServerContext {
       this.gate.wakeAll();
       for (const client of this.clients) if (client.user?.isShared === true) client.onUsersDoubt();
     };
+  }
+
+  /** Where the requests of a client count, at any entrance. */
+  trafficOf({ user, isPeer }: Pick<AnyClientFacts, "user" | "isPeer">): Counts {
+    return this.vitals.traffic.of(user?.name ?? (isPeer ? PEER_CLIENTS : NO_LOGIN));
   }
 
   get service(): KeyService | null {

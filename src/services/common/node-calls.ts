@@ -46,6 +46,7 @@ const KINDS = [
   "name-keys",
   "list-notes",
   "usage",
+  "load",
 ] as const;
 export type CallKind = (typeof KINDS)[number];
 

@@ -40,6 +40,8 @@ export interface NodeCondition {
   readonly mode: string;
   readonly mapVersion: number;
   readonly drained: boolean;
+  /** The connected nodes that hold no keys. A node of 0.10.0 does not report them. */
+  readonly spares?: readonly { readonly node: string; readonly zone: string; readonly peer: string }[];
   /** Why ordered moves of slots are waiting. Empty if nothing is in the way, or if another node runs the moves. */
   readonly movesWaitFor: string;
   /** At the node that runs the moves. `slotsMoved` counts since it began or resumed them. */
@@ -320,6 +322,22 @@ export type SlowCommand = Readonly<
   Record<"node" | "address" | "clientName", string> &
     Record<"id" | "atMs" | "durationUs", number> & { words: readonly string[] }
 >;
+
+type LoadCounts = Readonly<Record<"requests" | "receivedBytes" | "sentBytes", number>>;
+
+/** GET /v1/load, and REPLICA LOAD. The busiest come first. In a name that is no plain text, `\xff` stands for a byte. */
+export interface LoadReport {
+  /** Totals count from the start of each node. Rates are those of the last minute. */
+  readonly users: readonly { readonly name: string; readonly total: LoadCounts; readonly perSecond: LoadCounts }[];
+  /** The empty prefix stands for the keys without "/" or ":". */
+  readonly prefixes: readonly {
+    readonly prefix: string;
+    readonly database: number;
+    readonly operationsPerSecond: number;
+  }[];
+  /** The members that have not answered. */
+  readonly missing: readonly string[];
+}
 
 /** GET /v1/hotkeys. */
 export interface HotKeysReport {

@@ -79,9 +79,9 @@ export class Entrance {
     });
   }
 
-  /** Counts a use for the hot keys. */
+  /** Counts a use for the hot keys and the busiest prefixes. */
   noteKey(key: Key): void {
-    if (this.notesKeys && isUserKey(key)) this.#vitals?.hotKeys.note(key);
+    if (this.notesKeys && isUserKey(key)) this.#vitals?.noteKey(key);
   }
 
   count({ code }: PlogError): void {

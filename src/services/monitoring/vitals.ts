@@ -1,5 +1,7 @@
 /** What a node reports about its process. Some of it is known, and counted, before the node is open. */
+import type { Key } from "../../base/key.ts";
 import { Random } from "../../base/random.ts";
+import type { MapNode } from "../../map/cluster-map.ts";
 import type { KnownMap } from "../../map/known-map.ts";
 import type { ClusterMapService } from "../../node/cluster-map-service.ts";
 import type { KeyService } from "../../replica/service.ts";
@@ -11,6 +13,7 @@ import { Histogram } from "./histogram.ts";
 import { HotKeys } from "./hot-keys.ts";
 import { LoadHistory } from "./load-history.ts";
 import { RecentEvents } from "./recent-events.ts";
+import { Traffic } from "./traffic.ts";
 import { workerOf } from "../../base/workers.ts";
 
 export class Vitals {
@@ -21,6 +24,7 @@ export class Vitals {
   readonly load = new LoadHistory();
   readonly events = new RecentEvents();
   readonly hotKeys: HotKeys;
+  readonly traffic: Traffic;
   /** The certificates in use. */
   certificates: readonly CertificateReport[] = [];
   secrets = (): SecretsReport => ({ count: 0, takesNone: false });
@@ -41,7 +45,21 @@ export class Vitals {
   constructor(platform: Platform) {
     this.platform = platform;
     this.startedAtMs = platform.clock.wallMs();
-    this.hotKeys = new HotKeys(new Random(Math.floor(platform.random() * 2 ** 32)));
+    const random = new Random(Math.floor(platform.random() * 2 ** 32));
+    this.hotKeys = new HotKeys(random);
+    this.traffic = new Traffic(platform.clock, random);
+  }
+
+  /** For each key that an operation uses, at any entrance. */
+  noteKey(key: Key): void {
+    this.hotKeys.note(key);
+    this.traffic.noteKey(key);
+  }
+
+  /** Called periodically, so that old load loses its weight. */
+  age(): void {
+    this.hotKeys.fade(this.platform.clock.tick());
+    this.traffic.age();
   }
 
   /** The workers of a machine hold equal parts of its keys, so each gets an equal part of its memory. */
@@ -60,4 +78,6 @@ export interface ReportedNode {
   readonly map: ClusterMapService;
   readonly layout: KnownMap;
   readonly vitals: Vitals;
+  /** Running nodes without keys, which can replace others. */
+  readonly spares: () => readonly MapNode[];
 }

@@ -20,6 +20,7 @@ function waitInDoubt(news: "unchanged" | "revoked" | "refused"): { answers: Clie
     rules: () => null,
     areRulesCertain: () => doubt === null,
     count: () => undefined,
+    traffic: { requests: 0, receivedBytes: 0, sentBytes: 0 },
     permit: () => {
       if (doubt !== null || isRevoked) throw new PlogError(isRevoked ? "DENIED" : "LOADING", "no", "not-applied");
     },

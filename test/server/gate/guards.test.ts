@@ -158,6 +158,21 @@ const GUARDS: Readonly<Record<string, Guard>> = {
       expect(await figure(admin, "total_commands_processed")).toBe(before + 3); // and one INFO
     },
   },
+  "its requests and bytes count for its user, and its keys for their prefix": {
+    async check({ cluster, shop }) {
+      const counts = async (): Promise<number[]> => {
+        const page = await (await cluster.fetch(0, "/metrics")).text();
+        return Array.from(page.matchAll(/^plogdb_user_\w+\{user="shop"\} (\d+)$/gm), ([, count]) => Number(count));
+      };
+      const before = await counts();
+      await shop.set("shop:1", "v".repeat(50_000));
+      for (let at = 0; at < 10; at++) await shop.get("shop:1");
+      expect(await shop.get("bank:1")).toMatch(DENIED);
+      const [requests, received = 0, sent = 0] = (await counts()).map((count, at) => count - (before[at] ?? 0));
+      expect([requests, Math.round(received / 50_000), Math.round(sent / 50_000)]).toEqual([12, 1, 10]);
+      expect(await (await cluster.fetch(0, "/metrics")).text()).toContain('{database="0",prefix="shop:"}');
+    },
+  },
   "MONITOR shows its keys to those who may read them": {
     async check({ cluster, admin, shop }) {
       const other = cluster.connect(0);

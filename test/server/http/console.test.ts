@@ -399,6 +399,11 @@ describe.skipIf(!hasChromium)(`the console in a browser${NO_CHROMIUM}`, () => {
     await page.shows("<b>worker", "#connections");
     await page.shows("<b>shop\twith a password\tthe cluster\t~* resetchannels +@all", "#users");
     await picture(page, "clients");
+    for (let at = 0; at < 10; at++) await client.must("GET", "<b>busy/k");
+    await click(page, "#views a", "Load");
+    await page.shows("<b>shop", "#user-load");
+    await page.shows("<b>busy/", "#prefix-load");
+    await picture(page, "load");
     await click(page, "#views a", "Slow commands");
     await page.shows("set <b>hidden\tn2", "#slow-commands");
     expect(await page.text("#slow-groups")).toMatch(/\nset\t.+\t.+\t2\tset /);
@@ -412,7 +417,7 @@ describe.skipIf(!hasChromium)(`the console in a browser${NO_CHROMIUM}`, () => {
     await page.shows("1 key.", "#key-list");
     await page.shows("No key was used often.", "#hot");
     await client.must("ACL", "SETUSER", "default", "-@admin", "-client|list");
-    for (const route of ["users", "slowlog", "clients"])
+    for (const route of ["users", "slowlog", "clients", "load"])
       expect(await page.value(`fetch('v1/${route}').then(({ status }) => status)`)).toBe(403);
     await click(page, "#views a", "Clients and users");
     await page.shows("Only users who may run CLIENT LIST", "#connections");
