@@ -10,6 +10,7 @@ import type { AdminOptions } from "../../tools/common/access.ts";
 import { moveProgress } from "../../map/move-progress.ts";
 import { warningOfGain } from "../../map/order-gain.ts";
 import { awaitOrder, giveOrder } from "./orders.ts";
+import { awaitSpares } from "./spares.ts";
 
 const SLOT_RANGE = /^(\d{1,5})(?:-(\d{1,5}))?$/;
 
@@ -23,6 +24,7 @@ export interface MoveOptions extends AdminOptions {
 }
 
 export async function addNodes(options: MoveOptions, nodes: readonly string[], output: Output): Promise<ExitCode> {
+  if (options.wait === true) await awaitSpares(options, nodes, output);
   const order = await giveOrder(options, { kind: "add", nodes });
   const left = slotsToMove(order);
   const warning = warningOfGain(order.map);

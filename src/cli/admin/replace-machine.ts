@@ -8,6 +8,7 @@ import { accessOf, type AdminOptions } from "../../tools/common/access.ts";
 import { clusterNodes, newestMap } from "../../tools/common/cluster-nodes.ts";
 import { machineOf, workerId, workerOf } from "../../base/workers.ts";
 import { awaitOrder, giveOrder } from "./orders.ts";
+import { awaitSpares } from "./spares.ts";
 
 export interface ReplaceOptions extends AdminOptions {
   readonly wait?: boolean;
@@ -38,6 +39,7 @@ export async function replaceMachine(
 }
 
 async function replaceNode(options: ReplaceOptions, old: string, by: string, output: Output): Promise<ExitCode> {
+  if (options.wait === true) await awaitSpares(options, [by], output);
   const order = await giveOrder(options, { kind: "replace", node: old, by });
   output.event("replace", { node: old, by });
   if (by === old) {

@@ -1,4 +1,5 @@
 /** The state of this node's replica, for people, tools and `plogdb cluster status`. */
+import { formatAddress } from "../../config/index.ts";
 import type { GroupStats, PeerView } from "../../node/index.ts";
 import { needsDecision } from "../../replica/repair/findings.ts";
 import type { ReplicaService } from "../../replica/service.ts";
@@ -12,7 +13,7 @@ import type { ReportedNode } from "./vitals.ts";
 /** The growth of an emptier store says little about its future. */
 const TELLING_SHARE = 0.5;
 
-export function replicaStatus({ service, map, layout, vitals }: ReportedNode): NodeCondition {
+export function replicaStatus({ service, map, layout, vitals, spares }: ReportedNode): NodeCondition {
   const { clock } = vitals.platform;
   const stats = service.stats();
   const status = {
@@ -23,6 +24,7 @@ export function replicaStatus({ service, map, layout, vitals }: ReportedNode): N
       const verdict = service.health.of(node);
       return verdict?.isLasting === true ? { node, sickness: verdict.sickness, isAside: verdict.isAside } : [];
     }),
+    spares: spares().map(({ id, zone, peer }) => ({ node: id, zone, peer: formatAddress(peer) })),
     isOnSickLeave: vitals.isOnSickLeave,
     isWarming: vitals.isWarming,
     certificates: vitals.certificates,
