@@ -53,6 +53,7 @@ const SCOPES = {
   "a backup beside two writes and a transaction": ["backup", "CHANGES=3"],
   "KEYS beside a write and a restart": ["lists", "WRITES=1"],
   "the list of a script beside a write and a restart": ["lists", "WRITES=1 SCRIPT=1"],
+  "the range of a transaction beside a write and a restart": ["lists", "WRITES=1 SCRIPT=1 RANGE=1"],
   "a call travels, and its host makes two attempts": ["hosts", "ATTEMPTS=2"],
   "two transactions, their resolvers, a write and a read": ["transactions", "CHANGES=1"],
   "a joint commit, its recovery, a write and a read": ["joint", "PLAIN=1 READ=1 FORGETS=1"],
@@ -89,6 +90,7 @@ const SCOPES = {
 const LARGE = {
   "KEYS beside two writes and a restart": ["lists", "WRITES=2"],
   "the list of a script beside two writes and a restart": ["lists", "WRITES=2 SCRIPT=1"],
+  "the range of a transaction beside two writes and a restart": ["lists", "WRITES=2 SCRIPT=1 RANGE=1"],
   "two positions and a crash of the leader": [
     "plogdb",
     "POSITIONS=2 CRASHES=1 CRASHOF=1 WRITES=3 READER=3 PREPAREOF=2",
@@ -219,6 +221,7 @@ const MUTANTS = {
   LOST_NOTES_ARE_EMPTY: ["lists", "WRITES=1 SCRIPT=1"],
   NOTES_OF_ONE_MEMBER: ["lists", "WRITES=1 SCRIPT=1"],
   DOUBTFUL_KEYS_READ_ONCE: ["lists", "WRITES=1 SCRIPT=1"],
+  RANGE_KEYS_UNCHECKED: ["lists", "WRITES=1 SCRIPT=1 RANGE=1"],
   DECIDES_UNCONFIRMED: ["hosts", "ATTEMPTS=2"],
   NO_RECORD_FOR_ONE_KEY: ["hosts", "ATTEMPTS=2"],
   DROPS_UNRECEIVED: ["hosts", "ATTEMPTS=2"],

@@ -8,6 +8,7 @@ export { type OpenErrorCode, PlogError, type PlogErrorCode, type WriteDoubt } fr
 export { PlogNode } from "./api/node.ts";
 export { type ClientOptions, connect, PlogClient } from "./api/client/client.ts";
 export { PlogDatabase, type PrefixUsage, type UsageOptions } from "./api/database.ts";
+export type { DeletePrefixOptions } from "./api/calls/delete-prefix.ts";
 export type { KeyCalls } from "./api/calls/key-calls.ts";
 export type { CallTrace } from "./api/calls/caller.ts";
 export type { Bytes } from "./callers/bytes.ts";

@@ -12,6 +12,7 @@ import { DELIMITERS } from "../services/keys/usage.ts";
 import { shownName } from "./errors.ts";
 import type { Ask, Backend } from "./calls/backend.ts";
 import { asCalls, tracedCall } from "./calls/caller.ts";
+import { deleteAll, type DeletePrefixOptions, fenceIn } from "./calls/delete-prefix.ts";
 import { KeyCalls } from "./calls/key-calls.ts";
 import { Listings } from "./calls/listings.ts";
 import { noteOutside, runTransaction } from "./calls/transactions.ts";
@@ -32,7 +33,7 @@ import {
 } from "./node/arguments.ts";
 import { type NodeBatchOperation, type VersionsOptions, wantsVersions } from "./node/batch.ts";
 import type { Encoding } from "./calls/encodings.ts";
-import { deleteAll, type KeyList, keyList, type KeysOptions } from "./node/keys.ts";
+import { type KeyList, keyList, type KeysOptions } from "./node/keys.ts";
 import { entryOf, type NodeEntry, type NodeRange, type NodeRangeOptions, rangeOf } from "./node/range.ts";
 import type { NodeStatus } from "./node/status.ts";
 import type { WaitOptions } from "./node/structures/common.ts";
@@ -123,7 +124,7 @@ export class PlogDatabase extends KeyCalls<number | null> {
   }
 
   /**
-   * Deletes the keys of all types that begin with these bytes, one by one, and returns their number. It can leave a key
+   * Deletes the keys of all types that begin with these bytes, in batches, and returns their number. It can leave a key
    * that is written meanwhile. After an error, some keys may be deleted: repeat the call. An empty prefix is INVALID.
    *
    * @example
@@ -132,9 +133,20 @@ export class PlogDatabase extends KeyCalls<number | null> {
    * await node.deletePrefix("tenant/7/"); // => 1
    * ```
    */
-  async deletePrefix(prefix: Bytes): Promise<number> {
+  deletePrefix(prefix: Bytes): Promise<number>;
+  /**
+   * The same while a lock is held. Null: its fence did not hold, so the remaining keys stay.
+   *
+   * @example
+   * ```js
+   * const lock = await node.lock("lock/tenant/7");
+   * await node.deletePrefix("tenant/7/", { fence: lock.fence }); // => 0
+   * ```
+   */
+  deletePrefix(prefix: Bytes, options: DeletePrefixOptions): Promise<number | null>;
+  async deletePrefix(prefix: Bytes, options: DeletePrefixOptions = {}): Promise<number | null> {
     if (prefixOf(prefix) === "") throw invalid("deletePrefix needs a prefix, because an empty one means all keys");
-    return deleteAll(this.#listings.pages(prefixOf(prefix)), (key) => this.delete(key));
+    return deleteAll(this.#listings.pages(prefixOf(prefix)), this.#ask, fenceIn(options));
   }
 
   /**
@@ -452,7 +464,7 @@ export class PlogDatabase extends KeyCalls<number | null> {
 }
 
 asCalls<PlogDatabase, KeyCalls>(PlogDatabase.prototype, KeyCalls.callerOf, {
-  deletePrefix: 1,
+  deletePrefix: 2,
   now: 0,
   transaction: 2,
   batch: 2,

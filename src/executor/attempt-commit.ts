@@ -10,7 +10,7 @@ import { hasPages } from "./guesses.ts";
 import { Offers } from "./hosts/guest.ts";
 import { areUnrelated, type Job } from "./job.ts";
 import { runTask } from "../base/task.ts";
-import type { ListGuard } from "./lists/list-guard.ts";
+import type { CommitGuard } from "./lists/list-guard.ts";
 import { Latch } from "./latch.ts";
 import type { Loads, PageStore } from "./loads.ts";
 import { changesOf, purposeOfRun, type RunResult } from "./run.ts";
@@ -34,7 +34,7 @@ export interface FinalRun {
   readonly jobs: readonly Job[];
   readonly claimed: readonly Key[];
   /** If a call lists keys, or flushes a database. */
-  readonly guard: ListGuard | undefined;
+  readonly guard: CommitGuard | undefined;
   /** After a commit, it has the new states. */
   readonly loads: Loads;
   readonly steps: Steps;
@@ -102,6 +102,7 @@ export class AttemptCommit {
       written.whenOpen(offers === undefined ? then : () => offers.whenAnswered(then));
     const terms: Terms = {
       hasLists: guard !== undefined,
+      allowsChecks: guard?.allowsChecks === true,
       passesHolds: guard?.holdsWriters === true,
       receipt: offers,
       joint,

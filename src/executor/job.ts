@@ -55,8 +55,8 @@ export class Job implements CallHandle {
   losses = 0;
   /** A key of one of its lists has changed before the commit (L11). */
   hasLostList = false;
-  /** A batch with this job failed as a whole. */
-  isAlone = false;
+  /** A batch with this job failed as a whole, or its call has spans. */
+  isAlone: boolean;
   stopsAtMiss = false;
   /** It has met a limit of runs, so even its short jobs become tasks (C41). */
   prefersTasks = false;
@@ -84,6 +84,7 @@ export class Job implements CallHandle {
   constructor(call: Call, done: Job["done"], number: number, tick: number, onCancel: (job: Job) => void) {
     this.call = call;
     this.done = done;
+    this.isAlone = call.spans !== undefined;
     this.number = number;
     this.clock = new JobClock(tick);
     this.#onCancel = onCancel;

@@ -20,6 +20,7 @@ import type { Append, Appended } from "../../values/structures/log.ts";
 import type { Attempt, AttemptResult, Withdrawal } from "../locks/steps.ts";
 import type { ExpiresAt, NodeExpiry, SetOptions } from "../node/arguments.ts";
 import type { NodeBatchOperation, WrittenBatch } from "../node/batch.ts";
+import type { HeldFence } from "../node/ranges/deletions.ts";
 import type { NodeStatus } from "../node/status.ts";
 import type { Versioned } from "../node/versioned.ts";
 
@@ -29,6 +30,8 @@ export type StructureName = "hash" | "list" | "memberSet" | "sortedSet" | "strea
 export interface KeyRequests {
   get(key: Key): Versioned | null;
   getMany(keys: readonly Key[], withVersions: boolean): (Versioned | Uint8Array | null)[];
+  /** The pages of one range of a transaction have the same number. */
+  range(query: PageQuery, number?: number): RangePage;
   has(key: Key): boolean;
   type(key: Key): ShownKind | null;
   version(key: Key): number;
@@ -48,7 +51,8 @@ export interface Requests extends KeyRequests {
   batch(operations: readonly NodeBatchOperation[], withVersions: boolean): WrittenBatch | null;
   waitForChange(key: Key, version: number, signal: AbortSignal | undefined): Versioned | null;
   keys(prefix: Key, cursor: number): KeyPage;
-  range(query: PageQuery): RangePage;
+  /** Deletes in several steps, and counts the keys that existed. Null: the fence has stopped it. */
+  deleteKeys(keys: readonly Key[], fence: HeldFence | null): number | null;
   /** The requests of watches wait for the start of a node without a limit, and `close` does not wait for them. */
   "watch.list"(query: PageQuery): RangePage;
   "watch.read"(keys: readonly Key[], mayHaveExpired: boolean): readonly Loaded[];

@@ -24,6 +24,8 @@ export interface Caller {
   call<Result>(operation: string, key: Bytes | undefined, run: () => Promise<Result>): Promise<Result>;
   /** See `PrefixWatches.note`. */
   shown(key: Key, version?: number): void;
+  /** Throws a PlogError if the run has ended. */
+  checkOpen?(): void;
 }
 
 const channel = tracingChannel("plogdb");

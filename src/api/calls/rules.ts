@@ -83,7 +83,7 @@ const KEYLESS = { writes: () => false, key: () => null, isOrdered: false };
 
 const onSpan: Rule<Parameters<Requests["range"]>> = {
   ...KEYLESS,
-  shape: z.tuple([query]),
+  shape: z.tuple([query, whole.optional()]),
   needs: ([{ span, wants }]) => (wants === "names" ? ["scan"] : ["scan", "get"]).map((command) => [command, span]),
 };
 
@@ -130,6 +130,16 @@ export const RULES: { readonly [Name in RequestName]: Rule<Parameters<Requests[N
         .max(RANKS - 1),
     ]),
     needs: ([prefix]) => [["scan", spanOfPrefix(prefix)]],
+  },
+  deleteKeys: {
+    shape: z.tuple([
+      z.array(keyShape).max(8 * MOST_NAMES),
+      z.strictObject({ key: keyShape, token: z.int().min(1) }).nullable(),
+    ]),
+    writes: () => true,
+    key: ([keys]) => keys[0] ?? null,
+    needs: ([keys, fence]) => keys.map((key): Need => ["del", key]).concat(fence === null ? [] : [["get", fence.key]]),
+    isOrdered: false,
   },
   range: onSpan,
   "watch.list": onSpan,
@@ -195,6 +205,7 @@ export function keysOf(name: RequestName, values: readonly unknown[]): Key[] {
 
 /** The name under which people know a request. */
 export function operationOf(name: RequestName, values: readonly unknown[]): string {
+  if (name === "deleteKeys") return "deletePrefix";
   return name === "structure" ? String(values[1]) : name;
 }
 

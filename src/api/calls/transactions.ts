@@ -6,6 +6,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import type { Key } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import type { Bytes } from "../../callers/bytes.ts";
+import type { NameSpan } from "../../replica/group-names.ts";
 import { nextTurn } from "../../services/common/timers.ts";
 import { describeCall, namedError, ownError, shownName } from "../errors.ts";
 import { invalid } from "../node/arguments.ts";
@@ -55,7 +56,7 @@ export async function runTransaction<Result>(
       return await outsideWrites.run(written, () => run.end(body));
     } finally {
       if (--watchedRuns === 0) outsideWrites.disable();
-      const key = run.used.find((one) => written.has(one));
+      const key = written.values().find((one) => run.hasUsed(one));
       mistake = key === undefined ? null : selfConflict(key, runs);
     }
   };
@@ -152,7 +153,9 @@ class Run implements Caller, CallEnds {
   readonly #backend: Backend;
   readonly #ask: Ask<KeyRequests>;
   readonly #outer: Set<Key> | undefined;
-  readonly used: Key[] = [];
+  /** Only a watched run fills these two. */
+  readonly #keys = new Set<Key>();
+  readonly #spans: NameSpan[] = [];
   /** The number of calls that have not ended. */
   #pending = 0;
   #onIdle: (() => void) | null = null;
@@ -168,7 +171,10 @@ class Run implements Caller, CallEnds {
   readonly ask: Ask<KeyRequests> = (name, ...values) => {
     if (this.#state === "over") return Promise.reject(invalid("the transaction has ended"));
     if (watchedRuns > 0) {
-      for (const key of keysOf(name, values)) this.used.push(key);
+      for (const [, on] of ruleOf(name).needs(values)) {
+        if (typeof on === "string") this.#keys.add(on);
+        else if (on !== null) this.#spans.push(on);
+      }
       note(this.#outer, name, values);
     }
     return this.#ask(name, ...values);
@@ -185,11 +191,19 @@ class Run implements Caller, CallEnds {
     return CallPromise.of(result, { isHandled: false }, this, named);
   }
 
+  hasUsed(key: Key): boolean {
+    return this.#keys.has(key) || this.#spans.some(({ low, high }) => low <= key && key < high);
+  }
+
   onEnded(failure?: Failure): void {
     // The result of the function cannot depend on an error that comes after it.
     if (failure !== undefined)
       this.#failures.push(this.#state === "running" ? failure : { ...failure, outcome: { isHandled: false } });
     if (--this.#pending === 0) this.#onIdle?.();
+  }
+
+  checkOpen(): void {
+    if (this.#state === "over") throw invalid("the transaction has ended");
   }
 
   shown(): void {

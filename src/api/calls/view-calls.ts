@@ -1,10 +1,14 @@
 /** The calls on keys under one prefix, with values of one type. A view has them on its node or client, and in a transaction. */
 import { PlogError } from "../../base/plog-error.ts";
 import type { Bytes } from "../../callers/bytes.ts";
+import { callersContext } from "../../callers/context.ts";
+import { takenArguments } from "../../callers/no-options.ts";
+import type { OnlyKnown } from "../../config/known-options.ts";
 import type { ShownKind as Kind } from "../../values/content.ts";
-import { checkArray, type ExpiresAt, type NodeExpiry, type SetOptions } from "../node/arguments.ts";
+import { checkArray, type ExpiresAt, keyOf, type NodeExpiry, type SetOptions } from "../node/arguments.ts";
 import { type VersionsOptions, wantsVersions } from "../node/batch.ts";
 import { type Encoding, TEXT } from "./encodings.ts";
+import { type NodeEntry, type NodeRange, type NodeRangeOptions, rangeOf, type RangeSource } from "../node/range.ts";
 import type { NodeHash } from "../node/structures/hash.ts";
 import type { NodeList } from "../node/structures/list.ts";
 import type { NodeSet } from "../node/structures/set.ts";
@@ -13,6 +17,7 @@ import type { NodeStream } from "../node/structures/stream.ts";
 import type { Versioned } from "../node/versioned.ts";
 import { asCalls, type Caller } from "./caller.ts";
 import { KEY_CALLS, KeyCalls } from "./key-calls.ts";
+import { sourceIn } from "./transaction-range.ts";
 
 /** Converts between the keys and values of a view and those of the cluster. @internal */
 export class ViewNames<Value> {
@@ -55,10 +60,32 @@ export class ViewNames<Value> {
       throw new PlogError("WRONG_TYPE", `the encoding of the view cannot read the value of ${name}`, undefined, error);
     }
   }
+
+  range(source: RangeSource, options: NodeRangeOptions): NodeRange<unknown> {
+    const inContext = callersContext();
+    const show = (bytes: Uint8Array, found: Versioned | undefined): unknown => {
+      const key = this.nameOf(bytes);
+      return { key, ...found, value: found && inContext(() => this.decode(key, found.value)) };
+    };
+    return rangeOf(source, options, show, keyOf(this.prefix));
+  }
 }
 
 /** The calls of a transaction on the keys of a view. */
-export type ViewTransaction<Value> = ViewCalls<Value, boolean>;
+export interface ViewTransaction<Value> extends ViewCalls<Value, boolean> {
+  /**
+   * Entries in the order of their keys. See {@link NodeTransaction.range}.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.transaction((tx) => tx.range({ gte: "7", limit: 20 }).toArray()); // => []
+   * ```
+   */
+  range<const Options extends NodeRangeOptions>(
+    options?: OnlyKnown<Options, NodeRangeOptions>,
+  ): NodeRange<NodeEntry<Options, string, Value>>;
+}
 
 /**
  * Its calls do what those of {@link KeyCalls} do. Keys are text without the prefix. A call that meets a value which the encoding
@@ -81,7 +108,11 @@ export class ViewCalls<Value, Written> {
     const view = new ViewCalls(tx, names, KeyCalls.callerOf(tx));
     for (const name of Object.keys(KEY_CALLS))
       Reflect.set(view, name, (Reflect.get(view, name) as () => unknown).bind(view)); // these are its methods
-    return view;
+    const range = (...values: unknown[]): NodeRange<unknown> => {
+      const [options = {}] = takenArguments("range", values, 1);
+      return names.range(sourceIn(KeyCalls.callerOf(tx)), options as NodeRangeOptions); // it checks them
+    };
+    return Object.assign(view, { range: range as ViewTransaction<Value>["range"] }); // the options decide on the entries
   }
 
   /** @internal */

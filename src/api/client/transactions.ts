@@ -2,6 +2,7 @@
 import type { Key } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import { sleep } from "../../services/common/timers.ts";
+import { NEEDS_UPGRADE } from "../../services/keys/noted-spans.ts";
 import type { Ask, Committed, KeyRequests, RunBody } from "../calls/backend.ts";
 import { ruleOf } from "../calls/rules.ts";
 import type { Connection } from "./connection.ts";
@@ -116,8 +117,12 @@ class Session {
     const rule = ruleOf(name);
     this.#writes ||= rule.writes(values);
     this.#begun ??= this.#begin(rule.key(values));
-    const send = (connection: Connection, sent: unknown): Promise<unknown> =>
-      connection.request("tx.call", [this.#id, name, sent], "transactions");
+    const send = (connection: Connection, sent: unknown): Promise<unknown> => {
+      // A node of 0.10.0 would only answer that it does not understand the request.
+      if (name === "range" && connection.state?.lineage === undefined)
+        throw new PlogError("INVALID", NEEDS_UPGRADE, "not-applied");
+      return connection.request("tx.call", [this.#id, name, sent], "transactions");
+    };
     if (this.connection !== null && this.#isOpen) return (await send(this.connection, values)) as never; // the node answers this request
     // The caller may change its buffers before a node is found.
     const copy = new Decoder(new Encoder(0, "request").encode(values), 0, "request").decode();

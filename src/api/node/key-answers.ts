@@ -4,6 +4,7 @@ import type { Key } from "../../base/key.ts";
 import { refuseUnknownOptions } from "../../config/known-options.ts";
 import type { Bytes } from "../../callers/bytes.ts";
 import { EXPIRY_NAMES } from "../../kv/expiry.ts";
+import type { PageQuery, RangePage } from "../../services/keys/ranges.ts";
 import type { ShownKind } from "../../values/content.ts";
 import type { Keyspace } from "../../values/keyspace.ts";
 import { tokenAt } from "../../values/lock-value.ts";
@@ -53,6 +54,7 @@ export interface Drafts {
   maxValueBytes(): number;
   /** Valid within a step on its key. */
   versionBefore(key: Key): number;
+  range(query: PageQuery, number: number): Promise<RangePage>;
 }
 
 type Write = Exclude<Step, { kind: "read" }>;
@@ -100,6 +102,10 @@ export class DraftAnswers implements Answers<KeyRequests> {
   async getMany(keys: readonly Key[], withVersions: boolean): Promise<(Versioned | Uint8Array | null)[]> {
     const all = await Promise.all(keys.map((key) => this.get(key)));
     return withVersions ? all : all.map((found) => found?.value ?? null);
+  }
+
+  range(query: PageQuery, number = 0): Promise<RangePage> {
+    return this.#drafts.range(query, number);
   }
 
   has(key: Key): Promise<boolean> {

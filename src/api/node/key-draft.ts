@@ -27,11 +27,24 @@ export interface RunState {
   failure: unknown;
 }
 
+/** Throws a LimitError beyond the limit of a run. */
+export function countLoaded(run: RunState, bytes: number): void {
+  run.loadedBytes += bytes;
+  if (run.loadedBytes > MAX_CALL_BYTES) throw tooManyBytes();
+}
+
+export function failRun(run: RunState, error: unknown): never {
+  run.failure ??= thrownError(error, "not-applied");
+  throw run.failure;
+}
+
 export class KeyDraft {
   readonly key: Key;
   /** Null until it is loaded. */
   base: KeyState | null = null;
   isChanged = false;
+  /** A write was called, which may not have run yet. */
+  mayChange = false;
   /** Its changes only set a short string, or delete one. */
   isPlain = false;
   readonly #run: RunState;
@@ -86,7 +99,10 @@ export class KeyDraft {
     const step: KeyStep<Result> = (keyspace) =>
       timed(keyspace, () => (atMs ??= Math.floor(this.#run.calls.host.nowMs())));
     try {
-      this.base ??= await this.#loadKey();
+      if (this.base === null) {
+        const loaded = await this.#loadKey();
+        this.base ??= loaded; // the check of a range may have loaded it meanwhile
+      }
       for (;;) {
         const workspace = (this.#workspace ??= this.#open(this.base));
         workspace.endCall();
@@ -100,7 +116,7 @@ export class KeyDraft {
           if (workspace.endCall().isChange) this.#workspace = null; // undoes half a step
           if (error !== PAGE_MISS) throw thrownError(error, "not-applied");
         }
-        await this.#loadPages([...workspace.missedPages.keys()]).catch((error: unknown) => this.#fail(error));
+        await this.#loadPages([...workspace.missedPages.keys()]).catch((error: unknown) => failRun(this.#run, error));
         workspace.missedPages.clear();
       }
     } finally {
@@ -140,10 +156,10 @@ export class KeyDraft {
       );
       assert(loaded !== undefined, "each key has an answer");
       if (loaded.status === "refused") throw new PlogError(loaded.code, loaded.message, "not-applied");
-      this.#count(loaded.content?.value.length ?? 0);
+      countLoaded(this.#run, loaded.content?.value.length ?? 0);
       return loaded;
     } catch (error) {
-      return this.#fail(error);
+      return failRun(this.#run, error);
     }
   }
 
@@ -156,18 +172,8 @@ export class KeyDraft {
       // If the key has changed since it was loaded, the transaction runs again and this error does not count (C17).
       if (page === null) throw new PlogError("CORRUPT", "a part of the structure is lost", "not-applied");
       if ("code" in page) throw new PlogError(page.code, page.message, "not-applied");
-      this.#count(page.length);
+      countLoaded(this.#run, page.length);
       this.#pages.set(name, decodePage(page));
     }
-  }
-
-  #count(bytes: number): void {
-    this.#run.loadedBytes += bytes;
-    if (this.#run.loadedBytes > MAX_CALL_BYTES) throw tooManyBytes();
-  }
-
-  #fail(error: unknown): never {
-    this.#run.failure ??= thrownError(error, "not-applied");
-    throw this.#run.failure;
   }
 }

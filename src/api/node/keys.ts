@@ -1,7 +1,6 @@
 /** Lists keys by prefix, from a majority of each group. Between two pages, a listing holds nothing in any node. */
 import { ownBytesOf } from "../../buffers/kept-buffers.ts";
 import { clientBytes, type Key } from "../../base/key.ts";
-import { PlogError } from "../../base/plog-error.ts";
 import { type KeyPage, RANKS } from "../../values/key-lists.ts";
 import type { Bytes } from "../../callers/bytes.ts";
 import { listingOf } from "../../callers/listing.ts";
@@ -48,27 +47,5 @@ async function* keysOf(pages: Pages, limit: number, checkOpen: () => void): Asyn
     if (next === RANKS) return;
     left -= keys.length;
     cursor = next;
-  }
-}
-
-/** Deletes page by page, and counts the keys that existed. An error after the first deletion leaves the outcome unknown. */
-export async function deleteAll(pages: Pages, remove: (key: Uint8Array) => Promise<boolean>): Promise<number> {
-  let count = 0;
-  let isInDoubt = false;
-  try {
-    for (let cursor = 0; cursor !== RANKS;) {
-      const { keys, next } = await pages(cursor);
-      const results = await Promise.allSettled(keys.map((key) => remove(nameOf(key))));
-      const errors = results.flatMap((result): unknown => (result.status === "rejected" ? result.reason : []));
-      count += results.filter((result) => result.status === "fulfilled" && result.value).length;
-      isInDoubt = errors.some((error) => error instanceof PlogError && error.outcome === "unknown");
-      if (errors.length > 0) throw errors[0];
-      cursor = next;
-    }
-    return count;
-  } catch (error) {
-    if (!(error instanceof PlogError)) throw error;
-    const outcome = count > 0 || isInDoubt ? "unknown" : "not-applied";
-    throw new PlogError(error.code, `deletePrefix has stopped after ${count} keys: ${error.message}`, outcome, error);
   }
 }

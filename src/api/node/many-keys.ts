@@ -1,9 +1,10 @@
 /** The way of `getMany`, listings, ranges and watches of prefixes to the services of their node, real or simulated. */
 import { clientBytes, type Key, rawKey } from "../../base/key.ts";
+import { PlogError } from "../../base/plog-error.ts";
 import { runTask, type Task } from "../../base/task.ts";
 import type { ListProblem } from "../../executor/lists/list-loads.ts";
 import type { Found, Loaded } from "../../executor/transactions/commits.ts";
-import { ALL_SLOTS } from "../../replica/group-names.ts";
+import { ALL_SLOTS, type NameSpan } from "../../replica/group-names.ts";
 import { sleep } from "../../services/common/timers.ts";
 import { type PageQuery, type RangePage, readExpiring, readRange, spanOfPrefix } from "../../services/keys/ranges.ts";
 import type { Services } from "../../services/services.ts";
@@ -59,6 +60,34 @@ export class ManyKeys {
 
   page(query: PageQuery): Promise<RangePage> {
     return this.#call(query.span, (services) => readRange(services, query));
+  }
+
+  /** Work on these spans for a transaction, which has its own way into the node. ERR: the transaction cannot succeed. */
+  within<Page extends object>(calls: ExecutorCalls, spans: readonly NameSpan[], work: Work<Page>): Promise<Page> {
+    const { admit, enqueue, checkHold } = calls.host;
+    const run = async (): Promise<Page> => {
+      for (const call of spans.map((span) => ({ access: "read", keys: [], span }) as const)) checkHold(call);
+      const page = await this.#run(work);
+      if (!("code" in page)) return page;
+      throw new PlogError(page.code === "ERR" ? "INVALID" : page.code, page.message, "not-applied");
+    };
+    const [span] = spans;
+    return admit("read", () => enqueue({ access: "read", keys: [], ...(span && { span }) }, run));
+  }
+
+  /** Notes also end by themselves. */
+  endNotes(notedFor: string): void {
+    const end = ({ clusterKeys }: Services): Promise<void> =>
+      Promise.try(() => clusterKeys.unwatch({ name: notedFor }));
+    this.#node.withServices("keys", end).catch(() => undefined);
+  }
+
+  wallMs(): number {
+    return this.#node.service.now().wallMs;
+  }
+
+  random(): number {
+    return this.#node.random();
   }
 
   /** Unlike a call, it waits for the start of the node without a limit, and `close` does not wait for it. */

@@ -19,6 +19,7 @@ import { comparedExpiry, sharedAnswers } from "./key-answers.ts";
 import { Lifetime } from "./lifetime.ts";
 import { ManyKeys } from "./many-keys.ts";
 import type { OpenNode } from "./open-node.ts";
+import { Deletion } from "./ranges/deletions.ts";
 import type { ServingNode } from "./serving.ts";
 import { SingleKeys } from "./single-keys.ts";
 import { READY_POLL_MS } from "./start-gate.ts";
@@ -60,8 +61,10 @@ export class NodeBackend implements Backend {
     const host = { reach, clock, maxValueBytes, nowMs: () => this.nowMs() };
     const callsOf = (users: Parameters<Lifetime["entranceOf"]>[0]): ExecutorCalls =>
       new ExecutorCalls({ ...host, ...life.entranceOf(users) }, turns);
-    this.#transactionCalls = { first: callsOf("transactions"), reserved: callsOf("reservations") };
-    this.#answer = askOf(answersOf(node, life, callsOf("calls"), mostWaitBytes));
+    const calls = callsOf("calls");
+    const listings = new ManyKeys(node, calls, life.gate);
+    this.#transactionCalls = { first: callsOf("transactions"), reserved: callsOf("reservations"), listings };
+    this.#answer = askOf(answersOf(node, life, calls, listings, mostWaitBytes));
   }
 
   readonly ask: Ask = (name, ...values) => {
@@ -165,8 +168,14 @@ export class NodeBackend implements Backend {
   }
 }
 
-function answersOf(node: ServingNode, life: Lifetime, calls: ExecutorCalls, mostWaitBytes: number): Answers {
-  const [single, many] = [new SingleKeys(node, life, calls), new ManyKeys(node, calls, life.gate)];
+function answersOf(
+  node: ServingNode,
+  life: Lifetime,
+  calls: ExecutorCalls,
+  many: ManyKeys,
+  mostWaitBytes: number,
+): Answers {
+  const single = new SingleKeys(node, life, calls);
   return {
     ...sharedAnswers(calls.onKey),
     ...lockAnswers(node, life, calls),
@@ -209,6 +218,7 @@ function answersOf(node: ServingNode, life: Lifetime, calls: ExecutorCalls, most
     waitForChange: (key, version, signal) =>
       single.waitForChange(key, versionOf(version), signalOf(signal), mostWaitBytes),
     keys: (prefix, cursor) => many.keys(prefix, cursor),
+    deleteKeys: (keys, fence) => life.count(new Deletion(calls, single, fence).run(keys)),
     range: (query) => many.page(query),
     "watch.list": (query) => many.listForWatch(query),
     "watch.read": (keys, mayHaveExpired) => many.readForWatch(keys, mayHaveExpired),

@@ -36,8 +36,10 @@ export interface NodeRange<Entry = NodeEntry> extends AsyncIterableIterator<Entr
 }
 
 export interface RangeSource {
-  /** Aborted when the node is closed. */
-  readonly closed: AbortSignal;
+  /** Aborted when the node is closed, or the transaction has ended. */
+  readonly closed: Pick<AbortSignal, "throwIfAborted">;
+  /** The first page is asked for before the caller wants an entry. */
+  readonly beginsAtOnce?: boolean;
   page(query: PageQuery): Promise<RangePage>;
   /** Null: the key holds no string. Only a long one needs a further read. */
   complete(found: KeyVersion): Promise<Versioned | null> | Versioned | null;
@@ -72,6 +74,7 @@ class PagedRange<Entry> implements NodeRange<Entry> {
   /** It begins with `#page`, or else with the next page. */
   #span: NameSpan | null;
   #page: RangePage | null = null;
+  #firstPage: Promise<RangePage> | null = null;
   /** The number of entries of `#page` that the caller has passed. */
   #passed = 0;
   #left: number;
@@ -87,6 +90,8 @@ class PagedRange<Entry> implements NodeRange<Entry> {
     this.#span = span;
     this.#left = limit;
     this.#pageKeys = limit <= MOST_NAMES ? limit : FIRST_PAGE_KEYS;
+    if (source.beginsAtOnce === true && span !== null && limit > 0) this.#firstPage = this.#askForPage(span);
+    this.#firstPage?.catch(() => undefined); // the first step reports it
   }
 
   [Symbol.asyncIterator](): this {
@@ -171,9 +176,14 @@ class PagedRange<Entry> implements NodeRange<Entry> {
     return { done: true, value: undefined };
   }
 
-  async #stepOnNextPage(span: NameSpan): Promise<Step<Entry>> {
+  #askForPage(span: NameSpan): Promise<RangePage> {
     const wants = this.#withValues ? "values" : "names";
-    this.#page = await this.#source.page({ span, limit: this.#pageKeys, needed: this.#left, wants });
+    return this.#source.page({ span, limit: this.#pageKeys, needed: this.#left, wants });
+  }
+
+  async #stepOnNextPage(span: NameSpan): Promise<Step<Entry>> {
+    this.#page = await (this.#firstPage ?? this.#askForPage(span));
+    this.#firstPage = null;
     return this.#step();
   }
 

@@ -5,11 +5,17 @@
 import type { Key } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import { MAX_CALL_KEYS, tooManyKeys } from "../../executor/limits.ts";
+import type { SpanGuard } from "../../executor/lists/span-guard.ts";
+import type { PageQuery, RangePage } from "../../services/keys/ranges.ts";
+import type { KeyState } from "../../values/content.ts";
 import type { Keyspace } from "../../values/keyspace.ts";
 import { thrownError } from "../errors.ts";
 import type { ExecutorCalls } from "./calls.ts";
-import { KeyDraft, type RunState } from "./key-draft.ts";
-import type { RunOnKey, Step } from "./structures/common.ts";
+import { countLoaded, KeyDraft } from "./key-draft.ts";
+import type { ManyKeys } from "./many-keys.ts";
+import { RangeCheck } from "./ranges/range-check.ts";
+import { type RangedRun, RunRanges } from "./ranges/run-ranges.ts";
+import type { RunOnKey } from "./structures/common.ts";
 import { DraftAnswers, type Drafts } from "./key-answers.ts";
 import { askOf, type Committed, type KeyRequests, type RunBody as Body } from "../calls/backend.ts";
 import { invalid } from "./arguments.ts";
@@ -20,12 +26,14 @@ const MOST_CLAIM_MS = 250;
 /** A claim gives up when its age reaches the time limit of a request. */
 const MOST_AGE_MS = 1000;
 
-type Ending<Result> = Committed<Result> | { readonly lost: readonly Key[] };
+/** `turns`: see `RunRanges.turns`. */
+type Ending<Result> = Committed<Result> | { readonly lost: readonly Key[]; readonly turns: readonly Key[] };
 
 /** The ways of a first run, and of one that has reserved its keys. They share their turns. */
 export interface TransactionCalls {
   readonly first: ExecutorCalls;
   readonly reserved: ExecutorCalls;
+  readonly listings: ManyKeys;
 }
 
 interface TransactOptions {
@@ -44,10 +52,16 @@ export async function transact<Result>(
   const timeoutMs = givenMs ?? DEFAULT_TIMEOUT_MS;
   let beganMs = clock.tick();
   const contested = new Set<Key>();
+  let rangeTurns: readonly Key[] = [];
   let claimMs = LEAST_CLAIM_MS;
   const attempt = async (): Promise<Ending<Result>> => {
     const sinceMs = clock.tick();
-    const run = new Run(contested.size === 0 ? ways.first : calls, contested);
+    const run = new Run(
+      contested.size + rangeTurns.length === 0 ? ways.first : calls,
+      ways.listings,
+      contested,
+      rangeTurns,
+    );
     onRun(run.keys);
     const ending = await run.end(body);
     claimMs = Math.min(MOST_CLAIM_MS, 2 * Math.max(claimMs, Math.ceil(clock.tick() - sinceMs)));
@@ -82,33 +96,40 @@ export async function transact<Result>(
     if (contested.size + ending.lost.length > MAX_CALL_KEYS) contested.clear();
     for (const key of ending.lost) contested.add(key);
     const [keys, queuedMs] = [[...contested], clock.tick()];
-    ending = await calls.turns.during(keys, () => attemptWithClaims(keys, queuedMs));
+    rangeTurns = ending.turns;
+    ending = await calls.turns.during(keys.concat(rangeTurns), () => attemptWithClaims(keys, queuedMs));
   }
 }
 
 /** A confirmation that only reads names no outcome, but the caller of a transaction needs one. */
-function withOutcome(error: unknown): never {
+function withOutcome(cause: unknown): never {
+  const error = thrownError(cause, "not-applied");
   const lacksOutcome = error instanceof PlogError && error.outcome === undefined;
   throw lacksOutcome ? new PlogError(error.code, error.message, "not-applied") : error;
 }
 
-class Run implements RunState, Drafts {
+class Run implements RangedRun, Drafts {
   readonly calls: ExecutorCalls;
+  readonly listings: ManyKeys;
+  readonly drafts = new Map<Key, KeyDraft>();
   loadedBytes = 0;
   failure: unknown = null;
   readonly #reserved: ReadonlySet<Key>;
   /** The reserved keys whose claims no commit has ended. */
   readonly #claimed: Set<Key>;
-  readonly #drafts = new Map<Key, KeyDraft>();
+  readonly #rangeTurns: readonly Key[];
+  #ranges: RunRanges | null = null;
   #isOver = false;
 
-  constructor(calls: ExecutorCalls, reserved: ReadonlySet<Key>) {
+  constructor(calls: ExecutorCalls, listings: ManyKeys, reserved: ReadonlySet<Key>, rangeTurns: readonly Key[]) {
     this.calls = calls;
+    this.listings = listings;
+    this.#rangeTurns = rangeTurns;
     this.#reserved = reserved;
     this.#claimed = new Set(reserved);
   }
 
-  readonly keys = (): readonly Key[] => [...this.#drafts.keys()];
+  readonly keys = (): readonly Key[] => [...this.drafts.keys()];
 
   async end<Result>(body: Body<Result>): Promise<Ending<Result>> {
     let settled: PromiseSettledResult<Result>;
@@ -121,10 +142,10 @@ class Run implements RunState, Drafts {
       settled = { status: "rejected", reason };
     }
     this.#isOver = true;
-    const drafts = [...this.#drafts.values()];
+    const drafts = [...this.drafts.values()];
     try {
-      const lost = await this.#confirm(drafts, settled.status === "fulfilled" && this.failure === null);
-      if (lost.length > 0) return { lost };
+      const lost = await this.#confirm(settled.status === "fulfilled" && this.failure === null).catch(withOutcome);
+      if (lost === null || lost.length > 0) return { lost: lost ?? [], turns: this.#ranges?.turns() ?? [] };
       const strings = drafts.filter((draft) => draft.hasHeldString).map(({ key }) => key);
       if (this.failure === null && settled.status === "fulfilled") return { result: settled.value, strings };
       const error: unknown = this.failure ?? (settled.status === "rejected" ? settled.reason : null);
@@ -134,34 +155,85 @@ class Run implements RunState, Drafts {
     }
   }
 
-  readonly run: RunOnKey = (key, _access, step, waiting) => {
+  readonly run: RunOnKey = (key, access, step, waiting) => {
     if (waiting !== undefined) throw invalid("a call in a transaction cannot wait; omit timeoutMs and signal");
-    return this.#step(key, step);
+    this.checkOpen();
+    const draft = this.draftOf(key);
+    if (access === "write") {
+      draft.mayChange = true;
+      this.#ranges?.beforeWrite(draft);
+    }
+    return draft.step(step);
   };
+
+  range(query: PageQuery, number: number): Promise<RangePage> {
+    this.checkOpen();
+    return (this.#ranges ??= new RunRanges(this)).page(query, number).catch((error: unknown) => {
+      throw thrownError(error, "not-applied");
+    });
+  }
 
   maxValueBytes(): number {
     return this.calls.host.maxValueBytes();
   }
 
   versionBefore(key: Key): number {
-    return this.#drafts.get(key)?.version ?? 0;
+    return this.drafts.get(key)?.version ?? 0;
   }
 
-  #step<Result>(key: Key, step: Step<Keyspace, Result>): Promise<Result> {
+  checkOpen(): void {
     if (this.#isOver) throw new PlogError("INVALID", "the transaction has ended", "not-applied");
-    if (this.#drafts.size === MAX_CALL_KEYS && !this.#drafts.has(key)) throw thrownError(tooManyKeys(), "not-applied");
-    const draft = this.#drafts.get(key) ?? new KeyDraft(key, this);
-    this.#drafts.set(key, draft);
-    return draft.step(step);
   }
 
-  /** Returns the keys that have changed. If there are none, the run is confirmed, and with `commits` also applied. */
-  async #confirm(drafts: readonly KeyDraft[], commits: boolean): Promise<readonly Key[]> {
-    const loaded = drafts.filter(({ base }) => base !== null);
-    const changed = commits ? drafts.filter(({ isChanged }) => isChanged) : [];
-    if (loaded.length <= 1 && changed.length === 0 && this.failure === null) return []; // one strong read
-    const taken = changed.filter(({ key }) => !this.#reserved.has(key) && this.calls.turns.isReserved(key));
+  draftOf(key: Key, base?: KeyState): KeyDraft {
+    if (this.drafts.size === MAX_CALL_KEYS && !this.drafts.has(key)) throw thrownError(tooManyKeys(), "not-applied");
+    const draft = this.drafts.get(key) ?? new KeyDraft(key, this);
+    this.drafts.set(key, draft);
+    if (base !== undefined && draft.base === null) {
+      countLoaded(this, base.content?.value.length ?? 0);
+      draft.base = base;
+    }
+    return draft;
+  }
+
+  /**
+   * Returns the keys that have changed. If there are none, the run is confirmed, and with `commits` also applied. Null: one of its
+   * ranges has changed.
+   */
+  async #confirm(commits: boolean): Promise<readonly Key[] | null> {
+    const { turns } = this.calls;
+    const changed = commits ? [...this.drafts.values()].filter(({ isChanged }) => isChanged) : [];
+    const taken = changed.filter(({ key }) => !this.#reserved.has(key) && turns.isReserved(key));
     if (taken.length > 0) return taken.map(({ key }) => key);
+    const reads = this.failure === null ? (this.#ranges?.reads() ?? []) : [];
+    if (reads.length === 0) {
+      const loaded = this.#loaded();
+      const isOneRead = loaded.length <= 1 && changed.length === 0 && this.failure === null;
+      return isOneRead ? [] : this.#confirmKeys(loaded, changed);
+    }
+    const isTaken = (name: Key): boolean => !this.#rangeTurns.includes(name) && turns.isReserved(name);
+    if (changed.length > 0 && this.#ranges?.turns().some(isTaken) === true) return null;
+    const check = new RangeCheck(this, reads);
+    return check.around(async (guard) => {
+      const loaded = this.#loaded();
+      if (changed.length > 0) return this.#confirmKeys(loaded, changed, guard);
+      await check.takeMoment(
+        guard,
+        loaded.map(({ key }) => key),
+      );
+      return loaded.length === 0 ? [] : this.#confirmKeys(loaded, changed);
+    });
+  }
+
+  #loaded(): KeyDraft[] {
+    return [...this.drafts.values()].filter(({ base }) => base !== null);
+  }
+
+  async #confirmKeys(
+    loaded: readonly KeyDraft[],
+    changed: readonly KeyDraft[],
+    spans?: SpanGuard,
+  ): Promise<readonly Key[]> {
     const run = (keyspace: Keyspace): readonly Key[] => {
       const outdated = loaded.filter(({ key, base }) => !keyspace.isUnchanged(key, base?.stamp ?? 0));
       if (outdated.length === 0) for (const draft of changed) draft.repeatOn(keyspace);
@@ -170,9 +242,9 @@ class Run implements RunState, Drafts {
     const keys = loaded.map(({ key }) => key);
     const access = changed.length > 0 ? "write" : "read";
     const hasClaims = this.#claimed.size > 0;
-    const isBrief = access === "write" && !hasClaims && changed.every(({ isPlain }) => isPlain);
-    const call = { keys, hasDistinctKeys: true, access, hasClaims, isBrief, run } as const;
-    const lost = await this.calls.run(call).catch(withOutcome);
+    const isBrief = access === "write" && !hasClaims && spans === undefined && changed.every(({ isPlain }) => isPlain);
+    const call = { keys, hasDistinctKeys: true, access, hasClaims, isBrief, spans, run } as const;
+    const lost = await this.calls.run(call);
     if (lost.length === 0 && changed.length > 0) for (const key of keys) this.#claimed.delete(key);
     // After a second loss it reserves all its keys, because it could otherwise lose once on each of them.
     return lost.length > 0 && this.#reserved.size > 0 ? keys : lost;

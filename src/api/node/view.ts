@@ -2,14 +2,15 @@
 import { PlogError } from "../../base/plog-error.ts";
 import type { OnlyKnown } from "../../config/known-options.ts";
 import type { Bytes } from "../../callers/bytes.ts";
-import { callersContext, copied } from "../../callers/context.ts";
+import { copied } from "../../callers/context.ts";
 import { refuseSurplusArguments } from "../../callers/no-options.ts";
+import type { DeletePrefixOptions } from "../calls/delete-prefix.ts";
 import type { KeyCalls } from "../calls/key-calls.ts";
 import { ViewCalls, ViewNames, type ViewTransaction } from "../calls/view-calls.ts";
 import type { NodeElection } from "../locks/election.ts";
 import type { NodeLock } from "../locks/lock.ts";
 import type { LockOptions, LockWaitOptions } from "../locks/locks.ts";
-import { checkArray, checkOptions, keyOf } from "./arguments.ts";
+import { checkArray, checkOptions } from "./arguments.ts";
 import {
   commandOfOperation,
   type Fence,
@@ -22,7 +23,7 @@ import {
 import { type Encoding, encodingOf } from "../calls/encodings.ts";
 import type { KeyList, KeysOptions } from "./keys.ts";
 import { type Listing, listingOf } from "../../callers/listing.ts";
-import { type NodeEntry, type NodeRange, type NodeRangeOptions, rangeOf, type RangeSource } from "./range.ts";
+import type { NodeEntry, NodeRange, NodeRangeOptions, RangeSource } from "./range.ts";
 import type { NodeTransaction, NodeTransactionOptions } from "../calls/transaction.ts";
 import type { Versioned } from "./versioned.ts";
 import { type KeyState, type KeysWatch, mapWatch, type Watch, WATCH_NAMES, type WatchOptions } from "../calls/watch.ts";
@@ -43,7 +44,7 @@ export interface ViewState<Value> extends KeyState<string, Value> {
 export type ViewOperation<Value> = KeyOperation<string, Value> | PartOperation<string> | Fence;
 
 interface Viewed extends KeyCalls<number | null> {
-  deletePrefix(prefix: Bytes): Promise<number>;
+  deletePrefix(prefix: Bytes, options: DeletePrefixOptions): Promise<number | null>;
   batch(operations: readonly NodeBatchOperation[], options: { readonly versions: true }): Promise<number[] | null>;
   batch(operations: readonly NodeBatchOperation[]): Promise<boolean>;
   transaction<Result>(
@@ -91,8 +92,23 @@ export class NodeView<Value> extends ViewCalls<Value, number | null> {
    * await users.deletePrefix(""); // => 0
    * ```
    */
-  async deletePrefix(prefix: string): Promise<number> {
-    return this.#node.deletePrefix(this.#names.whole(prefix));
+  deletePrefix(prefix: string): Promise<number>;
+  /**
+   * The same while a lock is held. Null: its fence did not hold, so the remaining keys stay.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.deletePrefix("7/", { fence: (await users.lock("7/lock")).fence }); // => 0
+   * ```
+   */
+  deletePrefix(prefix: string, options: DeletePrefixOptions): Promise<number | null>;
+  async deletePrefix(prefix: string, options: DeletePrefixOptions = {}): Promise<number | null> {
+    checkOptions("deletePrefix", options, { fence: true });
+    const { fence } = options;
+    // As in a batch, a key that is text lies in the view.
+    const whole = typeof fence?.key === "string" ? { ...fence, key: this.#names.whole(fence.key) } : fence;
+    return this.#node.deletePrefix(this.#names.whole(prefix), { fence: whole });
   }
 
   /**
@@ -108,12 +124,7 @@ export class NodeView<Value> extends ViewCalls<Value, number | null> {
     options?: OnlyKnown<Options, NodeRangeOptions>,
   ): NodeRange<NodeEntry<Options, string, Value>>;
   range(options: NodeRangeOptions = {}): NodeRange<unknown> {
-    const inContext = callersContext();
-    const show = (bytes: Uint8Array, found: Versioned | undefined): unknown => {
-      const key = this.#names.nameOf(bytes);
-      return { key, ...found, value: found && inContext(() => this.#names.decode(key, found.value)) };
-    };
-    return rangeOf(this.#source, options, show, keyOf(this.#names.prefix));
+    return this.#names.range(this.#source, options);
   }
 
   /**
@@ -352,7 +363,7 @@ export class NodeView<Value> extends ViewCalls<Value, number | null> {
 }
 
 refuseSurplusArguments<Omit<NodeView<unknown>, keyof ViewCalls<unknown, unknown>>>(NodeView.prototype, {
-  deletePrefix: 1,
+  deletePrefix: 2,
   range: 1,
   watch: 2,
   operation: 1,

@@ -14,6 +14,7 @@ import { SessionTransaction } from "./transaction.ts";
 const IN_TRANSACTIONS = [
   "get",
   "getMany",
+  "range",
   "has",
   "type",
   "version",

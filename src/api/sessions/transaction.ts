@@ -51,8 +51,10 @@ export class SessionTransaction {
   }
 
   noteNeeds(needs: readonly Need[]): void {
-    // The calls of a transaction have keys, and no spans.
-    for (const need of needs) this.#run?.needs.set(`${need[0]} ${need[1] as string}`, need);
+    for (const need of needs) {
+      const [command, on] = need;
+      this.#run?.needs.set(typeof on === "string" ? `${command} ${on}` : JSON.stringify(need), need);
+    }
   }
 
   /** Those of the present run. */

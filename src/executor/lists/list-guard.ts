@@ -8,7 +8,15 @@ import type { Lister, ListProblem, ListsWatch, MissedList, WriteHold } from "./l
 /** A slow replica may still store the intents of the attempt during a look. */
 const MOST_LOOKS = 4;
 
-export class ListGuard {
+/** What a commit needs of the lists of its calls. */
+export interface CommitGuard {
+  readonly holdsWriters: boolean;
+  /** The lists stay true from before the intents until `check`, so checks can confirm the keys that were only read (T18). */
+  readonly allowsChecks?: boolean;
+  check(run: RunResult): Task<CommitOutcome | null>;
+}
+
+export class ListGuard implements CommitGuard {
   /** The keys of a list have changed, so the next attempt should let the writers wait. */
   hasLost = false;
   readonly #lister: Lister;

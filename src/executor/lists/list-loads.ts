@@ -30,6 +30,8 @@ export interface Lister {
   /** Null during an upgrade. */
   watch(): ListsWatch | null;
   unwatch(watch: ListsWatch): void;
+  /** The keys that the members have noted under this name since the last call. Null: that is not known. */
+  takeNotes(notedFor: string): Task<readonly Key[] | null>;
 }
 
 /** Covers the lists whose filters have its name as `notedFor` (L11). */

@@ -32,7 +32,14 @@ export interface Noting {
   readonly showsEarlierRecords: () => boolean;
 }
 
+interface Bounds {
+  readonly low: string;
+  readonly high: string;
+}
+
 interface Notes extends Noting {
+  /** Only keys within them are noted (L12). */
+  readonly bounds: Bounds | undefined;
   readonly list: string;
   readonly names: NameFilter;
   readonly database: number;
@@ -53,21 +60,25 @@ export class ListNotes {
   }
 
   /** Begins to note, unless an earlier question of the list has. Null: too many lists are under way. */
-  begin(list: string, asked: KeyFilter): Noting | null {
+  begin(list: string, asked: KeyFilter, span?: Bounds): Noting | null {
     const host = this.#host;
     const { tick, incarnation } = host.context;
-    const nameOf = ({ database, pattern, visible }: KeyFilter): string =>
-      JSON.stringify([list, database, pattern, visible]);
+    const nameOf = ({ database, pattern, visible }: KeyFilter, bounds?: Bounds): string =>
+      JSON.stringify([list, database, pattern, visible, bounds?.low, bounds?.high]);
     this.#drop(({ untilTick }) => untilTick < tick);
-    const count = [...this.#all.values()].filter((notes) => notes.list === list).length;
-    const filter = count < MOST_FILTERS_OF_LIST || this.#all.has(nameOf(asked)) ? asked : { database: asked.database };
-    const name = nameOf(filter);
+    const own = [...this.#all.values()].filter((notes) => notes.list === list);
+    // The later pages of a span share the notes of its first one.
+    const wanted = span && (own.find(({ bounds }) => bounds !== undefined && covers(bounds, span))?.bounds ?? span);
+    const isExact = own.length < MOST_FILTERS_OF_LIST || this.#all.has(nameOf(asked, wanted));
+    const filter = isExact ? asked : { database: asked.database };
+    const bounds = isExact ? wanted : undefined;
+    const name = nameOf(filter, bounds);
     if (!this.#all.has(name) && this.#all.size >= MOST_FILTERS) return null;
     const notes = this.#all.get(name) ?? {
       id: `${incarnation}.${++this.#count}`,
       showsEarlierRecords: host.submit(),
       ...{ list, names: new NameFilter(filter), database: filter.database, state: host.stateOf(filter.database) },
-      ...{ keys: new Set<Key>(), bytes: 0, untilTick: 0 },
+      ...{ bounds, keys: new Set<Key>(), bytes: 0, untilTick: 0 },
     };
     notes.untilTick = tick + LIFE_MS;
     this.#all.set(name, notes);
@@ -97,7 +108,9 @@ export class ListNotes {
   /** It lies on the path of a write, so it compares only the fixed start of the patterns. */
   readonly #onRecord = (key: Key): void => {
     for (const notes of this.#all.values()) {
-      if (notes.names.mayMatch(key) && !notes.keys.has(key)) {
+      const { bounds } = notes;
+      const mayMatch = bounds === undefined ? notes.names.mayMatch(key) : bounds.low <= key && key < bounds.high;
+      if (mayMatch && !notes.keys.has(key)) {
         notes.keys.add(key);
         notes.bytes += key.length + KEY_BYTES;
       }
@@ -109,4 +122,8 @@ export class ListNotes {
     for (const [name, notes] of this.#all) if (isOver(notes)) this.#all.delete(name);
     if (this.#all.size === 0) this.#host.listen(null);
   }
+}
+
+function covers(outer: Bounds, inner: Bounds): boolean {
+  return outer.low <= inner.low && inner.high <= outer.high;
 }

@@ -81,9 +81,9 @@ export interface TimePromise {
 const notesShape = z.object({ node: z.string(), group: countShape, id: z.string() });
 export type NotesPlace = z.infer<typeof notesShape>;
 
-type Noted = (MemberPage | MemberTally) & { readonly notes?: NotesPlace | undefined };
+type Noted = (MemberPage | MemberTally | MemberRange) & { readonly notes?: NotesPlace | undefined };
 
-export type Answer = Noted | MemberRange | DeadMarks | TimePromise | ListProblem;
+export type Answer = Noted | DeadMarks | TimePromise | ListProblem;
 
 export const answerShape: z.ZodType<Answer> = z.union([
   z.object({
@@ -91,6 +91,7 @@ export const answerShape: z.ZodType<Answer> = z.union([
     keys: z.array(keyShape),
     rest: boundShape.nullable(),
     expiries: numbersShape.optional(),
+    notes: notesShape.optional(),
   }),
   z.object({ replica: countShape, positions: numbersShape, marks: z.array(z.string()) }),
   z.object({ promisedMs: countShape }),
@@ -121,7 +122,7 @@ export function* answerDurably(host: KeysHost, question: Question): Task<Answer>
   const { group, filter } = question;
   const notes = host.service.groupNames(group)?.source.notes;
   if (filter.notedFor === undefined || notes === undefined) return yield* answerWhenStored(host, question);
-  const noting = notes.begin(filter.notedFor, filter);
+  const noting = notes.begin(filter.notedFor, filter, question.span);
   if (noting === null) return { code: "BUSY", message: "too many lists are under way, try again later" };
   for (const untilTick = host.clock.tick() + host.requestMs; !noting.showsEarlierRecords();) {
     if (host.clock.tick() >= untilTick) return { code: "BUSY", message: `the disk of ${host.nodeId} is too slow` };
@@ -129,7 +130,7 @@ export function* answerDurably(host: KeysHost, question: Question): Task<Answer>
   }
   const answer = yield* answerWhenStored(host, question);
   const place = { node: host.nodeId, group, id: noting.id };
-  return "ranks" in answer || "counts" in answer ? { ...answer, notes: place } : answer;
+  return "ranks" in answer || "counts" in answer || "rest" in answer ? { ...answer, notes: place } : answer;
 }
 
 function* answerWhenStored(host: KeysHost, question: Question): Task<Answer> {

@@ -10,7 +10,7 @@ import { hasType } from "../../values/key-lists.ts";
 import type { ClusterKeys } from "./cluster-keys.ts";
 
 /** No further values are read for a page that has so many bytes. */
-const PAGE_BYTES = 4 << 20;
+export const PAGE_BYTES = 4 << 20;
 
 export interface RangeHost {
   readonly clusterKeys: ClusterKeys;

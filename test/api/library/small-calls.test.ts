@@ -39,16 +39,6 @@ it("deletes the keys of all types under a prefix, and no others", async () => {
   expect(await sorted(node.keys())).toEqual(["t/100"]);
 });
 
-it("does not call a deletion of a prefix not-applied if it may have deleted keys", async () => {
-  await simulate({ faults: [] }, async (sim) => {
-    const node = sim.nodes[0] as PlogNode;
-    await fill(node, "t/", 3);
-    const remove = node.delete.bind(node);
-    node.delete = (key) => (String(key) === "t/1" ? node.increment(key).then(Boolean) : remove(key));
-    await expect(node.deletePrefix("t/")).rejects.toMatchObject({ code: "NOT_INTEGER", outcome: "unknown" });
-  });
-});
-
 it("watches on behind a value or a key that its view cannot read", async () => {
   await simulate({ faults: [] }, async (sim) => {
     const node = sim.nodes[0] as PlogNode;

@@ -6,12 +6,17 @@
  * too, but takes effect later, without any record. A strong read is one step; plogdb.pml checks it.
  *
  * With SCRIPT, the list belongs to a call: it is not corrected, and must be true at the moment of the intents of the call.
+ * With RANGE too, it is that of a transaction (L12). Key 0 may have been loaded before the list, and the keys that were read
+ * are checked before the notes are taken.
  */
 #ifndef WRITES
 #define WRITES 2
 #endif
 #ifndef SCRIPT
 #define SCRIPT 0
+#endif
+#ifndef RANGE
+#define RANGE 0
 #endif
 #define AT(replica, key) (2 * (replica) + (key))
 #define UNREAD 255
@@ -74,7 +79,11 @@ inline ask(replica, key) {
 inline page(key) {
   if :: ask(0, key); ask(1, key) :: ask(1, key); ask(2, key) fi;
   atomic {
-    if :: answers == 3 -> read[key] = stamp[key]; listed[key] = stamp[key] % 2 :: else -> listed[key] = answers - 1 fi;
+    if
+    :: read[key] != UNREAD -> listed[key] = read[key] % 2
+    :: read[key] == UNREAD && answers == 3 -> read[key] = stamp[key]; listed[key] = stamp[key] % 2
+    :: else -> listed[key] = answers - 1
+    fi;
     answers = 0
   }
 }
@@ -99,9 +108,14 @@ proctype List() {
   bool listed[2], noted[2], isAsked[3], isFirst, isLost, isChanged;
   byte read[2] = UNREAD, answers, moment;
   seen = 1 << STATE;
+  if :: atomic { RANGE -> read[0] = stamp[0] } :: skip fi;
   page(0); page(1);
   do
   :: moment = (SCRIPT -> STATE : 0);
+#if RANGE && !defined(RANGE_KEYS_UNCHECKED)
+     atomic { if :: read[0] != UNREAD -> readAgain(0) :: else fi }
+     atomic { if :: read[1] != UNREAD -> readAgain(1) :: else fi }
+#endif
 #ifndef NOTES_OF_ONE_MEMBER
      take(0); take(2);
 #endif
@@ -115,7 +129,7 @@ proctype List() {
         atomic { if :: noted[0] -> readAgain(0) :: else fi }
         atomic { if :: noted[1] -> readAgain(1) :: else fi; isChanged = true }
      :: else ->
-#ifndef DOUBTFUL_KEYS_READ_ONCE
+#if !RANGE && !defined(DOUBTFUL_KEYS_READ_ONCE)
         atomic { if :: read[0] != UNREAD -> readAgain(0) :: else fi }
         atomic { if :: read[1] != UNREAD -> readAgain(1) :: else fi }
 #endif

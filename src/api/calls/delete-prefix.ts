@@ -1,0 +1,46 @@
+/** The caller's side of `deletePrefix`: it lists page by page, and a node deletes each page. So it outlives the node that a client uses. */
+import { PlogError } from "../../base/plog-error.ts";
+import { isOptions } from "../../config/known-options.ts";
+import { RANKS } from "../../values/key-lists.ts";
+import { checkOptions, invalid, keyOf } from "../node/arguments.ts";
+import { commandOfOperation, type Fence } from "../node/batch.ts";
+import type { Pages } from "../node/keys.ts";
+import type { HeldFence } from "../node/ranges/deletions.ts";
+import type { Ask } from "./backend.ts";
+
+export interface DeletePrefixOptions {
+  /** The `fence` of a lock. Each key is deleted only while the lock is held with its token. The key of the lock itself stays. */
+  readonly fence?: Fence | undefined;
+}
+
+export function fenceIn(options: DeletePrefixOptions): HeldFence | null {
+  checkOptions("deletePrefix", options, { fence: true });
+  const { fence } = options;
+  if (fence === undefined) return null;
+  const { type }: { type?: unknown } = isOptions(fence) ? fence : {};
+  if (type !== "fence") throw new TypeError("`fence` is that of a lock: { fence: lock.fence }");
+  commandOfOperation(fence); // it refuses unknown fields
+  if (!Number.isSafeInteger(fence.token) || fence.token < 1) throw invalid("a token is a whole number from 1");
+  return { key: keyOf(fence.key), token: fence.token };
+}
+
+/** Counts the keys that existed. Null: the fence has stopped it. An error after the first deletion leaves the outcome unknown. */
+export async function deleteAll(pages: Pages, ask: Ask, fence: HeldFence | null): Promise<number | null> {
+  let count = 0;
+  try {
+    for (let cursor = 0; cursor !== RANKS;) {
+      const { keys, next } = await pages(cursor);
+      const others = keys.filter((key) => key !== fence?.key);
+      const deleted = others.length === 0 && fence === null ? 0 : await ask("deleteKeys", others, fence);
+      if (deleted === null) return null;
+      count += deleted;
+      cursor = next;
+    }
+    return count;
+  } catch (error) {
+    if (!(error instanceof PlogError)) throw error;
+    const outcome = count > 0 || error.outcome === "unknown" ? "unknown" : "not-applied";
+    const text = `deletePrefix has stopped after ${outcome === "unknown" ? `at least ${count}` : 0} keys: ${error.message}`;
+    throw new PlogError(error.code, text, outcome, error);
+  }
+}

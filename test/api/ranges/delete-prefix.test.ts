@@ -1,0 +1,84 @@
+// `deletePrefix`: its fence, its batches, and its errors.
+import { expect, it, onTestFinished, vi } from "vitest";
+import { ExecutorCalls } from "../../../src/api/node/calls.ts";
+import { type PlogDatabase, PlogError } from "../../../src/api/simulation.ts";
+import { withSixNodes } from "../library/six-nodes.ts";
+import { numbered, onBoth, put } from "./both.ts";
+
+const { run } = ExecutorCalls.prototype;
+
+/** Calls `before` with the number of each batch. Returns their sizes. */
+function watchBatches(before: (number: number) => unknown = () => undefined): number[] {
+  const sizes: number[] = [];
+  const spy = vi.spyOn(ExecutorCalls.prototype, "run").mockImplementation(async function (
+    this: ExecutorCalls,
+    call,
+    prepare,
+  ) {
+    if (call.keys[0]?.includes("t/") === true) await before(sizes.push(call.keys.length));
+    return run.call(this, call, prepare);
+  });
+  onTestFinished(() => spy.mockRestore());
+  return sizes;
+}
+
+const countOf = async (db: PlogDatabase): Promise<number> => (await db.keys({ prefix: "t/" }).toArray()).length;
+
+onBoth((test) => {
+  test("deletes in few batches while its fence holds, and leaves the key of the lock", async (db) => {
+    await put(db, numbered("t/", 200));
+    await db.hash("t/hash").set("f", "v");
+    const lock = await db.lock("t/lock");
+    const sizes = watchBatches();
+    expect(await db.view({ prefix: "t/", encoding: "text" }).deletePrefix("", { fence: lock.fence })).toBe(201);
+    expect([sizes.length, await countOf(db), await lock.release()]).toEqual([3, 1, true]);
+  });
+
+  test("deletes nothing after its lock has ended", async (db, other) => {
+    await put(db, numbered("t/", 100));
+    const { fence } = await db.lock("lock");
+    watchBatches((number) => number === 2 && other.delete("lock"));
+    expect([await db.deletePrefix("t/", { fence }), await countOf(db)]).toEqual([null, 100 - 16]);
+    expect([await db.deletePrefix("t/", { fence }), await countOf(db)]).toEqual([null, 100 - 16]);
+    expect(await db.deletePrefix("none/", { fence })).toBe(null);
+  });
+
+  test("deletes nothing with a wrong fence", async (db) => {
+    await put(db, ["t/a"]);
+    const lock = await db.lock("lock");
+    for (const fence of [lock, null, lock.token, { ...lock.fence, token: 0 }, { ...lock.fence, extra: 1 }])
+      await expect(db.deletePrefix("t/", { fence } as never)).rejects.toThrow(/fence|token/);
+    await expect(db.deletePrefix("t/", lock.fence as never)).rejects.toThrow("has no option");
+    expect(await countOf(db)).toBe(1);
+  });
+
+  test("says that the outcome is unknown only if it may have deleted keys", async (db) => {
+    await put(db, numbered("t/", 40));
+    watchBatches((number) => {
+      if (number !== 2) throw new PlogError("DENIED", "refused", "not-applied");
+    });
+    await expect(db.deletePrefix("t/")).rejects.toMatchObject({ code: "DENIED", outcome: "not-applied" });
+    await expect(db.deletePrefix("t/")).rejects.toMatchObject({ code: "DENIED", outcome: "unknown" });
+  });
+
+  test("deletes one by one if a batch finds no space", async (db) => {
+    const { fence } = await db.lock("lock");
+    for (const options of [{}, { fence }]) {
+      await put(db, numbered("t/", 20));
+      const sizes = watchBatches(() => {
+        if ((sizes.at(-1) ?? 0) > 2) throw new PlogError("DISKFULL", "full", "not-applied");
+      });
+      expect([await db.deletePrefix("t/", options), await countOf(db)]).toEqual([20, 0]);
+      vi.restoreAllMocks();
+    }
+  });
+});
+
+it("deletes the keys of all groups with a fence, also large ones", { tags: "slow" }, async () => {
+  await withSixNodes(async (_, node) => {
+    await put(node, numbered("t/", 100));
+    for (const key of numbered("t/large", 30)) await node.set(key, "x".repeat(60_000));
+    const { fence } = await node.lock("lock");
+    expect([await node.deletePrefix("t/", { fence }), await countOf(node)]).toEqual([130, 0]);
+  });
+});
