@@ -25,10 +25,12 @@ export class NodeTransaction extends KeyCalls<boolean> {
    *
    * @example
    * ```js
-   * await node.transaction(async (tx) => {
+   * const enter = async (tx) => {
    *   const [owner] = await tx.range({ prefix: "room/7/owner/", limit: 1 }).toArray();
    *   return owner === undefined && tx.set("room/7/owner/ann", "");
-   * }); // => true
+   * };
+   * await node.transaction(enter); // => true
+   * await node.transaction(enter); // => false
    * ```
    */
   range<const Options extends NodeRangeOptions>(
