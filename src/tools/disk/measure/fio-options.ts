@@ -8,8 +8,10 @@ const FLAG = /^[01]$/;
 const COUNT = /^\d{1,9}$/;
 const POSITIVE = /^[1-9]\d{0,8}$/;
 const SHARE = /^(\d\d?|100)$/;
-const SIZE = /^([1-9]\d{0,14})(?:([kmgt])(i?))?b?$/i;
+const SIZE = /^([1-9]\d{0,14})(?:([kmgt])(?:(ib)|i|b)?|b)?$/i;
 const TIME = /^(\d{1,7})(us|usec|ms|msec|s|sec|m|min|h|d)?$/i;
+/** fio 3.33 takes these units for microseconds. */
+const MISREAD_TIME = /^\d+(sec|min)$/i;
 const TEXT = /./;
 /** Colons separate several names, unless a backslash precedes them. */
 const PATHS = { test: (value: string) => value !== "-" && pathsOf(value).length > 0 && !/[$\0]|\\(?!:)/.test(value) };
@@ -47,6 +49,8 @@ function perDirection(form: Form): Form {
     test: (value) => /[^,]/.test(value) && value.split(",").every((one, i) => i < 3 && (one === "" || form.test(one))),
   };
 }
+
+const COUNTS = perDirection(COUNT);
 
 const WITHOUT_EFFECT: readonly (readonly [why: string, options: Record<string, RegExp>])[] = [
   [
@@ -162,7 +166,7 @@ const VALUES = new Map<string, Form>(
     fdatasync: COUNT,
     overwrite: FLAG,
     rate: perDirection(orZero(SIZE)),
-    rate_iops: perDirection(COUNT),
+    rate_iops: COUNTS,
     random_distribution: { test: (value: string) => value === "random" || parseZipf(value) !== null },
     ...each(FLAG, "stonewall group_reporting new_group clat_percentiles lat_percentiles slat_percentiles"),
     percentile_list: TEXT,
@@ -223,10 +227,22 @@ const INSTEAD: readonly (readonly [names: RegExp, advice: string])[] = [
   [/^wait_for$/, "use stonewall"],
 ];
 
-/** As in fio, k and kB mean 1024 bytes, and KiB means 1000. */
+/** As in fio, k, kB and Ki mean 1024 bytes, and only KiB means 1000. */
 export function bytesOf(text: string): number {
   const [, digits = "", unit = " ", decimal = ""] = SIZE.exec(text) ?? [];
   return Number(digits) * (decimal === "" ? 1024 : 1000) ** " kmgt".indexOf(unit.toLowerCase());
+}
+
+/** fio takes the units of sizes for counts too, as in `number_ios=4k`. Returns such a value in digits. */
+export function inDigits(written: string, value: string): string {
+  const form = VALUES.get(nameOf(written));
+  if (form !== COUNT && form !== POSITIVE && form !== COUNTS) return value;
+  return value.replaceAll(/[^,]+/g, (one) => (SIZE.test(one) ? String(bytesOf(one)) : one));
+}
+
+/** The options with a time whose unit fio does not know. */
+export function misreadTimesOf(options: Options): string[] {
+  return Object.keys(options).filter((name) => VALUES.get(name) === TIME && MISREAD_TIME.test(options[name] ?? ""));
 }
 
 /** Multiples of the smallest size, spread evenly. Empty: the text is no range. */

@@ -5,7 +5,7 @@ import { dirname, resolve } from "node:path";
 import { formatSize } from "../../../config/index.ts";
 import { hasCode, usage } from "../target.ts";
 import { jobOf } from "./fio-job.ts";
-import { LOG_OPTION, nameOf, refusalOf } from "./fio-options.ts";
+import { inDigits, LOG_OPTION, nameOf, refusalOf } from "./fio-options.ts";
 import type { Section, Surroundings } from "./fio-regions.ts";
 import { type Options, type PlainJob, regionsOf, writes } from "./jobs.ts";
 import type { Job } from "./results.ts";
@@ -95,7 +95,9 @@ function linesOfFile(text: string, file: string, included: Included = { files: 0
     const [written = "", value = LOG_OPTION.test(nameOf(written)) ? "" : "1"] = line
       .split(/=(.*)/s)
       .map((part) => part.trim());
-    return line === "" ? [] : [title === undefined ? { where, written, value } : { where, title }];
+    return line === ""
+      ? []
+      : [title === undefined ? { where, written, value: inDigits(written, value) } : { where, title }];
   });
 }
 
@@ -104,7 +106,7 @@ function linesOfCommand(options: readonly FioOption[]): Line[] {
   const where = COMMAND_LINE;
   const own = options.filter(([name]) => name !== "section");
   const lines = own.map(([written, value]) =>
-    written === "name" ? { where, title: value } : { where, written, value },
+    written === "name" ? { where, title: value } : { where, written, value: inDigits(written, value) },
   );
   return lines.length === 0 ? [] : [{ where, title: "global" }, ...lines];
 }
@@ -195,7 +197,8 @@ function sectionsOf(lines: readonly Line[]): Section[] {
 /** Describes a job that fio has run, as far as its options are known here. */
 export function jobOfFio(given: Options, name: string): Job {
   const options: Section["options"] = {};
-  for (const [written, value] of Object.entries(given)) {
+  for (const [written, text] of Object.entries(given)) {
+    const value = inDigits(written, text);
     if (refusalOf(written, value) === null) setOption(options, nameOf(written), value);
   }
   return jobOf({ title: name, options, notes: [] }, name, {

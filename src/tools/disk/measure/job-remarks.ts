@@ -1,7 +1,7 @@
 /** Fits the jobs of fio to the limits of this tool, and says where they do not run exactly as in fio. */
 import { isAbsolute } from "node:path";
 import { byteSize } from "../units.ts";
-import { bytesOf, directionsOf, remarksOn, sizesOf, SYNCHRONOUS, valueFor } from "./fio-options.ts";
+import { bytesOf, directionsOf, misreadTimesOf, remarksOn, sizesOf, SYNCHRONOUS, valueFor } from "./fio-options.ts";
 import { endOf, MAX_BUFFER_BYTES, MAX_CALLERS, MAX_QUEUED, type PlainJob, queueOf, regionsOf, writes } from "./jobs.ts";
 import { bytesAt, type JobFile, type Target } from "./places.ts";
 import { contentOf, opensAsItGoes, overlapOf } from "./plain-options.ts";
@@ -218,7 +218,12 @@ function restartsEarlierInFio(job: PlainJob): boolean {
 function onLoad(job: PlainJob): Note[] {
   const { options = {}, operations, rampSeconds = 0, sizes, verifying } = job;
   const isDeep = Number(options.iodepth) > 1;
+  const misread = misreadTimesOf(options);
   return [
+    [
+      misread.length > 0,
+      `has sec or min in ${misread.join(", ")}; fio 3.33 takes these units for microseconds. Write s or m.`,
+    ],
     [
       isDeep && options.ioengine === "libaio" && !job.direct,
       "has no real depth, as in fio: libaio overlaps only direct I/O.",
