@@ -23,6 +23,7 @@ import {
   withUniqueNames,
 } from "./places.ts";
 import { type Remark, type Tool, TOOLS } from "./results.ts";
+import { isWholeHdd } from "./tracks.ts";
 import { type Workload, type WorkloadFlags, workloadOf } from "./workloads.ts";
 
 export interface SetupFlags extends WorkloadFlags, Consent {
@@ -82,7 +83,7 @@ function fromFlags(flags: SetupFlags, dirs = [spelledOut(".")]): Omit<Setup, "to
   }
   const size = Math.min(flags.size, spaceOf(dirs));
   if (size < LAYOUT.minVolumeBytes) tooLittleSpace(LAYOUT.minVolumeBytes, dirs.join(", "));
-  const workload = workloadOf(flags, size);
+  const workload = workloadOf(flags, size, dirs.filter(isWholeHdd));
   for (const path of dirs) checkTarget(path, size, flags);
   const plain = movedTo(dirs, workload.plain);
   const targets = targetsOf(filesOf(plain)).map(

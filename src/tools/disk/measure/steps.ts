@@ -3,9 +3,11 @@ import { DEFAULT_MERGE } from "../../../storage/store.ts";
 import { byteSize, percent } from "../units.ts";
 import { RECORD_BYTES } from "./engine.ts";
 import { runGroup, type StepControl } from "./group-run.ts";
-import { type Control, endOf, type PlainJob, regionsOf, type TimedJob } from "./jobs.ts";
+import { type Control, endOf, type PlainJob, regionsOf, type TimedJob, withRegions } from "./jobs.ts";
+import { runPlain } from "./plain.ts";
 import { measurementOf, titleOf, type Tool } from "./results.ts";
 import type { TestedDisk } from "./tested-disk.ts";
+import { jobOnTracks, TRACKS } from "./tracks.ts";
 import type { Workload } from "./workloads.ts";
 
 export interface Step {
@@ -35,10 +37,11 @@ const LOAD_EXTENTS = 0.5;
 const WARM_UP_SHARE = 0.1;
 const FULL_SPEED = "steady state, full speed";
 
-export function stepsOf({ plain, engine, mergeRates }: Workload, tools: readonly Tool[]): Step[] {
+export function stepsOf({ plain, engine, mergeRates, tracks }: Workload, tools: readonly Tool[]): Step[] {
   const steps = plain.flatMap((group, number) =>
     tools.flatMap((tool) => (tool === "engine" ? [] : fileSteps(tool, group, number))),
   );
+  if (tracks !== undefined && tools.includes("plain")) steps.push(...trackSteps(tracks).map(onEachDisk));
   if (!tools.includes("engine")) return steps;
   return [
     ...steps,
@@ -75,6 +78,22 @@ function fileSteps(tool: "fio" | "plain", group: readonly PlainJob[], number: nu
       run: (disks, control) => runGroup(tool, group, disks, control),
     },
   ];
+}
+
+function trackSteps({ reads, hdds }: NonNullable<Workload["tracks"]>): DiskStep[] {
+  return TRACKS.map((tracks) => ({
+    label: tracks.name,
+    seconds: reads.seconds,
+    async run(disk, control) {
+      if (!hdds.includes(disk.result.path)) return;
+      const job = jobOnTracks(reads, disk.result.path, tracks);
+      const recorded = withRegions(job, (region) => ({ ...region, failures: disk.failures }));
+      for (const { timings, error } of await runPlain(recorded, control)) {
+        disk.add(measurementOf("plain", job, timings));
+        if (error !== undefined) throw error;
+      }
+    },
+  }));
 }
 
 function openStep(job: TimedJob): DiskStep {

@@ -25,6 +25,8 @@ export interface Workload {
   readonly engine: readonly TimedJob[];
   /** The engine's jobs run in a full store, once with each of these limits of merge. */
   readonly mergeRates?: readonly number[];
+  /** The job that these whole HDDs also run on their outer, middle and inner tracks. */
+  readonly tracks?: { readonly reads: TimedJob; readonly hdds: readonly string[] };
 }
 
 const MIB = 2 ** 20;
@@ -58,8 +60,8 @@ export const STANDARD = {
 export const ETCD = "etcd fdatasync check";
 const ETCD_JOB = `[${ETCD}]\nrw=write\nioengine=sync\nfdatasync=1\nsize=22m\nbs=2300\n`;
 
-/** `size`: the space that the benchmark may use on each disk. */
-export function workloadOf(flags: WorkloadFlags, size: number): Workload {
+/** `size`: the space that the benchmark may use on each disk. `hdds`: those of the disks that are whole HDDs. */
+export function workloadOf(flags: WorkloadFlags, size: number, hdds: readonly string[] = []): Workload {
   const { preset, valueSize, callers, reads, distribution, rate } = flags;
   const isSteady = flags.steady === true || flags.mergeRates !== undefined;
   const isCustom = isSteady || (valueSize ?? callers ?? reads ?? distribution ?? rate) !== undefined;
@@ -84,7 +86,7 @@ export function workloadOf(flags: WorkloadFlags, size: number): Workload {
     direct: true,
     seconds,
   };
-  if (preset === undefined && !isCustom) return standardWorkload(base, size);
+  if (preset === undefined && !isCustom) return standardWorkload(base, size, hdds);
   const job: TimedJob = {
     ...base,
     name: preset === undefined ? "workload" : "memory cloud",
@@ -125,21 +127,23 @@ export function workloadOf(flags: WorkloadFlags, size: number): Workload {
 }
 
 /** The engine's writes use few keys, so that overwritten space becomes free without merge. */
-function standardWorkload(base: TimedJob, size: number): Workload {
+function standardWorkload(base: TimedJob, size: number, hdds: readonly string[]): Workload {
   const reads = { ...base, name: STANDARD.reads, readShare: 1, order: 0, flushEvery: 0 };
   const small = { ...base, bytes: SMALL_BYTES, regionBytes: CALLERS * (SMALL_BYTES + RECORD_BYTES) };
   // An eighth of an extent, which is 1/64 of the store.
   const large = Math.min(MIB, Math.floor(size / 64 / 8));
+  const sequentialReads = { ...reads, name: STANDARD.sheetReads, bytes: MIB, order: "sequential" as const };
   const plain = [
     { ...base, name: STANDARD.single },
     { ...base, name: STANDARD.stream, bytes: MIB },
     reads,
     { ...reads, name: STANDARD.queuedReads, callers: QUEUE_DEPTH },
-    { ...reads, name: STANDARD.sheetReads, bytes: MIB, order: "sequential" as const },
+    sequentialReads,
     { ...base, name: STANDARD.sheetWrites, bytes: MIB, flushEvery: STREAMED_MIB },
   ];
   return {
     plain: plain.map((job) => [inFile(FILE, job)]),
+    ...(hdds.length > 0 && { tracks: { reads: sequentialReads, hdds } }),
     engine: [
       { ...small, name: STANDARD.single },
       { ...small, name: STANDARD.many, callers: CALLERS },

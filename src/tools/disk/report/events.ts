@@ -1,6 +1,7 @@
 /** The lines of --json. Programs rely on the events "row" and "summary", and on the names of the standard rows. */
 import type { Output } from "../../common/output.ts";
 import type { Run, Tool } from "../measure/results.ts";
+import { TRACKS } from "../measure/tracks.ts";
 import { STANDARD } from "../measure/workloads.ts";
 import { findingsOf } from "./findings.ts";
 import { byJob } from "./tables.ts";
@@ -11,12 +12,13 @@ const ROWS = new Map([
   [STANDARD.stream, "sequential 1 MiB + flush; values of 1 MiB"],
   [STANDARD.reads, "random 4 KiB reads; reads of records from disk"],
 ]);
+const IN_BYTES = [STANDARD.stream, STANDARD.sheetWrites, STANDARD.sheetReads, ...TRACKS.map(({ name }) => name)];
 
 export function printEvents(run: Run, ioMode: string | undefined, output: Output): void {
   let rows = 0;
   for (const { path, measurements } of run.disks) {
     for (const [name, own] of byJob(measurements)) {
-      const inBytes = [STANDARD.stream, STANDARD.sheetWrites, STANDARD.sheetReads].includes(name);
+      const inBytes = IN_BYTES.includes(name);
       const speedOf = (tool: Tool): number | null => {
         const one = own.find((measurement) => measurement.tool === tool);
         return one === undefined ? null : one.perSecond * (inBytes ? one.job.bytes : 1);

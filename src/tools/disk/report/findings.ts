@@ -1,6 +1,7 @@
 /** The verdict on a run, in plain words. Each rule looks at the figures of one disk, or compares the disks. */
 import { describeBad } from "../bad-blocks.ts";
 import { type DiskResult, meanBytesOf, type Measurement, percentileOf, type Run, titleOf } from "../measure/results.ts";
+import { TRACKS } from "../measure/tracks.ts";
 import { ETCD } from "../measure/workloads.ts";
 import { byteSize, duration, figure, percent } from "../units.ts";
 import { CLIFF, cliffOf, type Difference, differenceOf, valueOf } from "./statistics.ts";
@@ -25,6 +26,8 @@ const LATE_FLUSH_NS = 100e6;
 /** Fewer flushes have no 99th percentile. */
 const LEAST_FLUSHES = 100;
 const STALL = { ns: 500e6, medians: 20 };
+/** The inner tracks of a platter are slower than this share of the outer ones. */
+const MOST_INNER_SHARE = 0.85;
 const KEPT_RATE = 0.95;
 /** An odd disk is worse than the middle one of the others by this factor. */
 const ODD = { rate: 1.5, p99: 3 };
@@ -97,6 +100,20 @@ function judgePlatter(disk: DiskResult): Finding[] {
     "note",
     "virtual",
     `This virtual disk claims to rotate, but its flushes are faster than a platter can turn: ${figures} Its host has flash memory, or a cache answers.`,
+  );
+}
+
+function judgeTracks({ measurements }: DiskResult): Finding[] {
+  const [outer, middle, inner] = TRACKS.map(({ name }) => measurements.find(({ job }) => job.name === name));
+  if (outer === undefined || middle === undefined || inner === undefined) return [];
+  const speedOf = ({ perSecond, job }: Measurement): string => `${byteSize(perSecond * job.bytes)}/s`;
+  const text = `Sequential reads reach ${speedOf(outer)} on the outer tracks, ${speedOf(middle)} in the middle, and ${speedOf(inner)} on the inner tracks.`;
+  if (inner.perSecond < MOST_INNER_SHARE * outer.perSecond)
+    return finding("note", "tracks", `${text} Plan with the last one for a store that fills the disk.`);
+  return finding(
+    "warning",
+    "tracks",
+    `${text} A platter is clearly slower inside, so something else answers or limits these reads: a shingled disk that was never written there, a controller, or a slow link.`,
   );
 }
 
@@ -276,6 +293,7 @@ export function findingsOf({ disks, interrupted, remarks = [] }: Run): Finding[]
       ...disk.measurements.map((one) => caveatsOf(one, disk.facts.kind)),
       judgeOddness(disk, equals),
       judgePlatter(disk),
+      judgeTracks(disk),
       judgeFlushes(disk),
       // A verifying job changes between writes and reads, which would look like a cliff.
       ...disk.measurements.map((one) => judgeCourse(disk.verifications === undefined ? one : { ...one, timeline: [] })),

@@ -9,6 +9,7 @@ import {
   type Tool,
   TOOLS,
 } from "../measure/results.ts";
+import { TRACKS } from "../measure/tracks.ts";
 import { STANDARD } from "../measure/workloads.ts";
 import { byteSize, duration, figure, percent } from "../units.ts";
 import type { Entry } from "./equals.ts";
@@ -39,7 +40,7 @@ function exactSize(bytes: number): string {
 /** The measurements of each job. */
 export function byJob(measurements: readonly Measurement[]): Map<string, Measurement[]> {
   const jobs = Map.groupBy(measurements, ({ job }) => job.name);
-  const order = Object.values(STANDARD);
+  const order = [...Object.values(STANDARD), ...TRACKS.map(({ name }) => name)];
   return new Map([...jobs].sort(([a], [b]) => order.indexOf(a) - order.indexOf(b)));
 }
 
