@@ -1,4 +1,4 @@
-// `npm run docs`: writes the API reference as HTML.
+// `npm run docs`: writes the API reference as HTML. `npm pack` calls it, so the package contains the reference.
 // @ts-check
 import { join } from "node:path";
 import { npmScript } from "./options.mjs";

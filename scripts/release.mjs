@@ -83,6 +83,7 @@ try {
   if (isAtRelease) {
     await must("build", "node scripts/build.mjs --if-changed");
     await must("binaries", "node scripts/binaries.mjs --if-changed");
+    await must("reference", "npm run prepack");
     await must("package", "npm pack --ignore-scripts --silent --pack-destination build");
     print(`${version} is released: ${archive}`);
   } else if (next === undefined) throw new Error(`${version} is released already; begin another version with --next`);

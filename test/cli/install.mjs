@@ -99,6 +99,7 @@ async function tryCluster(folder, environment) {
 const ways = process.argv.length > 2 ? process.argv.slice(2) : ["npm"];
 let failed = 0;
 try {
+  run("npm", ["run", "prepack"], ROOT, env); // the package is packed without a new build
   run("npm", ["pack", "--ignore-scripts", "--pack-destination", work], ROOT, env);
   const archive = join(work, readdirSync(work).find((name) => name.endsWith(".tgz")) ?? "");
   const bare = { ...env, PATH: pathWithoutCompiler() };
@@ -130,6 +131,8 @@ try {
         writeFileSync(join(place, "example.mjs"), text);
         run("node", ["example.mjs"], place, environment);
       }
+      if (way !== "git" && !existsSync(join(folder, "node_modules/plogdb/build/api/index.html")))
+        throw new Error("the package has no API reference");
       await tryCluster(folder, environment);
       console.log(`${way}: installed in ${seconds} s; store, examples and cluster work`);
     } catch (error) {
