@@ -15,7 +15,11 @@ import { planOf } from "./run-jobs.ts";
 const inAllCases = (units: readonly string[]): string[] => [
   ...new Set(units.flatMap((unit) => [unit, unit.toLowerCase(), unit.toUpperCase()])),
 ];
-const SIZE_UNITS = inAllCases(["", "B", ...[..."KMGT"].flatMap((one) => [one, `${one}B`, `${one}i`, `${one}iB`])]);
+const SIZE_UNITS = inAllCases([
+  "",
+  "B",
+  ...["K", "M", "G", "T"].flatMap((one) => [one, `${one}B`, `${one}i`, `${one}iB`]),
+]);
 const TIME_UNITS = inAllCases(["", "us", "usec", "ms", "msec", "s", "sec", "m", "min", "h", "d"]);
 
 function readByFio(option: string, values: readonly string[]): number[] {

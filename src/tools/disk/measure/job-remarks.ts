@@ -218,12 +218,7 @@ function restartsEarlierInFio(job: PlainJob): boolean {
 function onLoad(job: PlainJob): Note[] {
   const { options = {}, operations, rampSeconds = 0, sizes, verifying } = job;
   const isDeep = Number(options.iodepth) > 1;
-  const misread = misreadTimesOf(options);
   return [
-    [
-      misread.length > 0,
-      `has sec or min in ${misread.join(", ")}; fio 3.33 takes these units for microseconds. Write s or m.`,
-    ],
     [
       isDeep && options.ioengine === "libaio" && !job.direct,
       "has no real depth, as in fio: libaio overlaps only direct I/O.",
@@ -289,11 +284,16 @@ function onLoad(job: PlainJob): Note[] {
   ];
 }
 
+function onUnits({ options = {} }: PlainJob): Note {
+  const names = misreadTimesOf(options).join(", ");
+  return [names !== "", `has sec or min in ${names}; fio 3.33 takes these units for microseconds. Write s or m.`];
+}
+
 export function notesOnJobs(jobs: readonly PlainJob[], targets: readonly Target[]): Remark[] {
   const all = targets.flatMap((target) => target.files);
   const files = new Map(all.map((file) => [file.path, file]));
   const notes = jobs.flatMap((job) => {
-    const own = [...onFiles(job, files), ...onVerifying(job), ...onFlushes(job), ...onLoad(job)];
+    const own = [...onFiles(job, files), ...onVerifying(job), ...onFlushes(job), ...onLoad(job), onUnits(job)];
     return [...(job.notes ?? []), ...own.flatMap(([applies, text]) => (applies ? text : []))].map((text) => ({
       job,
       text,
