@@ -14,6 +14,8 @@ export type { CallTrace } from "./api/calls/caller.ts";
 export type { Bytes } from "./callers/bytes.ts";
 export type { Versioned } from "./api/node/versioned.ts";
 export { loadConfig } from "./api/config.ts";
+export type { BatchResult, BatchResults } from "./api/calls/batches.ts";
+export type { TransactionLogs } from "./api/logs/transaction-logs.ts";
 export type { Logs } from "./api/logs/logs.ts";
 export type * from "./api/logs/types.ts";
 export type { KeyList, KeysOptions } from "./api/node/keys.ts";

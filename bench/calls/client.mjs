@@ -1,4 +1,4 @@
-// Clients of the library: their rate beside the package etcd3, what six nodes cost, idle clients, and the death of a node.
+// Clients of the library: their rate beside the package etcd3, what six nodes and a message cost, idle clients, and the death of a node.
 import { fork, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -11,6 +11,7 @@ import { connect, openNode } from "../../src/index.ts";
 import { freePorts } from "../../test/support/processes.mjs";
 import { endWithUs } from "../../test/support/reaper.mjs";
 import { helpOf } from "../lib/options.mjs";
+import { SENDERS, sendFor, WAYS } from "./messages.mjs";
 
 const FILL_CALLERS = 256;
 const KEYS = 10_000;
@@ -21,7 +22,7 @@ const SECRET = "the secret of a benchmark";
 
 const options = new Command("bench:client")
   .description("Measures clients of the library. Systems take turns, and each figure is the median of its runs.")
-  .option("--points <list>", "some of rate, groups, idle, kill", "rate,groups,idle,kill")
+  .option("--points <list>", "some of rate, groups, message, idle, kill", "rate,groups,message,idle,kill")
   .option("--etcd3 <directory>", "a project that has installed the package etcd3; with it, `etcd` must be in PATH")
   .option("--callers <number>", "that each wait for their result", Number, 64)
   .option("--seconds <number>", "of one run", Number, 3)
@@ -163,6 +164,26 @@ const POINTS = {
     });
     await Promise.all(clients.flat().map((db) => db.close()));
     for (const { stop } of systems.flat()) stop();
+  },
+
+  /** The CPU time of all nodes for a message of a chat, as a batch and as a transaction. */
+  async message(directory) {
+    for (const count of [3, 6]) {
+      const nodes = await startNodes(directory, count);
+      const db = await nodes.open();
+      const cpuUs = async () => (await nodes.usage()).reduce((sum, usage) => sum + usage.cpuUs, 0);
+      const measurements = WAYS.map((way) => async () => {
+        const beforeUs = await cpuUs();
+        const messages = await sendFor(db, way, options.seconds);
+        return ((await cpuUs()) - beforeUs) / messages;
+      });
+      for (const warmUp of measurements) await warmUp();
+      const [batchUs, transactionUs] = (await inTurns(measurements)).map(Math.round);
+      const ratio = +(batchUs / transactionUs).toFixed(3);
+      report({ point: "message", nodes: count, senders: SENDERS, batchUs, transactionUs, ratio });
+      await db.close();
+      nodes.stop();
+    }
   },
 
   async idle(directory) {

@@ -11,6 +11,7 @@ import type { Bytes } from "../callers/bytes.ts";
 import { DELIMITERS } from "../services/keys/usage.ts";
 import { shownName } from "./errors.ts";
 import type { Ask, Backend } from "./calls/backend.ts";
+import { type BatchOptions, type BatchResults, resultsOf, sendBatch, shownBy } from "./calls/batches.ts";
 import { asCalls, tracedCall } from "./calls/caller.ts";
 import { deleteAll, type DeletePrefixOptions, fenceIn } from "./calls/delete-prefix.ts";
 import { KeyCalls } from "./calls/key-calls.ts";
@@ -31,7 +32,7 @@ import {
   signalOf,
   versionOf,
 } from "./node/arguments.ts";
-import { type NodeBatchOperation, type VersionsOptions, wantsVersions } from "./node/batch.ts";
+import type { NodeBatchOperation } from "./node/batch.ts";
 import type { Encoding } from "./calls/encodings.ts";
 import { type KeyList, keyList, type KeysOptions } from "./node/keys.ts";
 import { entryOf, type NodeEntry, type NodeRange, type NodeRangeOptions, rangeOf } from "./node/range.ts";
@@ -203,6 +204,24 @@ export class PlogDatabase extends KeyCalls<number | null> {
    */
   batch(operations: readonly NodeBatchOperation[], options: { readonly versions: true }): Promise<number[] | null>;
   /**
+   * Applies a batch, and returns for each operation the index of its entry, the sum of its counter, or null. A batch whose
+   * `requestId` is known writes nothing, and returns only its first indexes. Null: a condition did not hold.
+   *
+   * @example
+   * ```js
+   * const message = [
+   *   { type: "logs.append", key: "room/7", value: "hello", requestId: "ann-1" },
+   *   { type: "hash.increment", key: "unread/bob", field: "room/7" },
+   * ];
+   * await node.batch(message, { results: true }); // => [1, 1n]
+   * await node.batch(message, { results: true }); // => [1, null]
+   * ```
+   */
+  batch<const Operations extends readonly NodeBatchOperation[]>(
+    operations: Operations,
+    options: { readonly results: true },
+  ): Promise<BatchResults<Operations> | null>;
+  /**
    * Applies all operations at one moment, in their order. False: a check or fence did not hold, and nothing was written. Unlike
    * transactions, batches that write the same keys do not conflict: they meet at one node, and share their commits.
    *
@@ -220,13 +239,15 @@ export class PlogDatabase extends KeyCalls<number | null> {
   batch(operations: readonly NodeBatchOperation[]): Promise<boolean>;
   async batch(
     operations: readonly NodeBatchOperation[],
-    options?: VersionsOptions,
-  ): Promise<boolean | number[] | null> {
-    const versions = wantsVersions("batch", options);
+    options?: BatchOptions,
+  ): Promise<boolean | readonly unknown[] | null> {
+    const shown = shownBy(options);
     checkArray("operations", operations);
-    const written = await this.#ask("batch", operations, versions);
+    const types = shown === "results" ? operations.map((operation) => operation?.type) : [];
+    const written = await sendBatch(this.#ask, () => this.#backend.nowMs(), operations, shown);
     for (const key of written?.strings ?? []) this.#listings.prefixWatches.note(key);
-    return versions ? (written?.versions ?? null) : written !== null;
+    if (shown === "nothing") return written !== null;
+    return written && (shown === "versions" ? written.versions : resultsOf(types, written));
   }
 
   /**

@@ -28,6 +28,8 @@ export type { PlogDatabase } from "./database.ts";
 export type { Bytes } from "../callers/bytes.ts";
 export type { SetOptions } from "./node/arguments.ts";
 export type { Versioned } from "./node/versioned.ts";
+export type { BatchResult, BatchResults } from "./calls/batches.ts";
+export type { TransactionLogs } from "./logs/transaction-logs.ts";
 export type { Logs } from "./logs/logs.ts";
 export type * from "./logs/types.ts";
 export type { KeyList, KeysOptions } from "./node/keys.ts";

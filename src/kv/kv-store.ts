@@ -642,6 +642,6 @@ function check(operation: BatchOperation): Write {
       return recordWriteOf(key, record);
     }
     default:
-      throw new TypeError("an operation of a batch is a put, a delete or a record");
+      throw new TypeError("an operation of a batch is a put, a delete or a record; only a node has logs and counters");
   }
 }

@@ -9,6 +9,15 @@ import { tokenAt } from "./lock-value.ts";
 import type { FailReason, SetOperation, Step } from "./operation.ts";
 import { Hash } from "./structures/hash.ts";
 import { List } from "./structures/list.ts";
+import { circumstancesOf, logOf } from "./structures/log.ts";
+import {
+  appendOf,
+  type BatchNumbers,
+  type Proof,
+  RefusedAppend,
+  recallAppends,
+  type Unproven,
+} from "./structures/log-batch.ts";
 import { MemberSet } from "./structures/set.ts";
 import { SortedSet } from "./structures/sorted-set.ts";
 import { MAX_ID } from "./structures/stream-id.ts";
@@ -25,9 +34,11 @@ export class RefusedWrite extends Error {
   }
 }
 
-function apply(keyspace: Keyspace, key: Key, step: Step): void {
+function apply(keyspace: Keyspace, key: Key, step: Step): unknown {
   const answer = keyspace.apply(key, step);
-  if (answer.kind === "write" && answer.refusal !== null) throw new RefusedWrite(answer.refusal);
+  if (answer.kind !== "write") return null;
+  if (answer.refusal !== null) throw new RefusedWrite(answer.refusal);
+  return answer.result;
 }
 
 /** The indexes of `Array.prototype.slice`, for a given size. */
@@ -98,6 +109,7 @@ const WRITES = {
     const sum = (sorted.score(member) ?? 0) + Number(by);
     if (Number.isNaN(sum)) throw new RefusedWrite("not-finite");
     sorted.set(member, sum);
+    return sum;
   },
   "sortedSet.trim": (keyspace, key, [start, end]) => {
     const sorted = new SortedSet(keyspace.tree(key, "zset"));
@@ -107,18 +119,48 @@ const WRITES = {
     const stream = new Stream(keyspace.tree(key, "stream"));
     if (stream.length > Number(maxLength)) stream.trim(stream.length - Number(maxLength));
   },
+  "logs.append": (keyspace, key, words) => {
+    const index = logOf(keyspace, key).add(appendOf(words), circumstancesOf(keyspace, key));
+    if (index === "conflict") throw new RefusedAppend("displaced");
+    return index;
+  },
 } satisfies Record<string, (keyspace: Keyspace, key: Key, words: readonly string[]) => unknown>;
 
 export type WriteType = keyof typeof WRITES;
 
-export interface WriteBatch {
-  /** Version 0: the key is absent. */
-  readonly checks: readonly (readonly [key: Key, version: number])[];
-  /** Numbers are words too, because JSON has no infinite ones. */
-  readonly writes: readonly (readonly [type: WriteType, key: Key, words: readonly string[]])[];
+/** These have an index or a sum as their result. */
+const NUMBERING: ReadonlySet<string> = new Set<WriteType>([
+  "logs.append",
+  "increment",
+  "hash.increment",
+  "sortedSet.increment",
+]);
+
+/** Version 0: the key is absent. */
+type Checks = readonly (readonly [key: Key, version: number])[];
+/** Numbers are words too, because JSON has no infinite ones. */
+type Writes = readonly (readonly [type: WriteType, key: Key, words: readonly string[]])[];
+
+interface PlainBatch {
+  readonly checks: Checks;
+  readonly writes: Writes;
 }
 
-export function writeOfPut(key: Key, { value, expiryMs, ttlMs }: SetOperation): WriteBatch["writes"][number] {
+/**
+ * A batch that appends to a log, or returns results. It has no `checks`, so a host of the previous release throws before it judges
+ * any condition, and the batch returns to its node (A6).
+ */
+interface NumberedBatch {
+  readonly conditions: Checks;
+  readonly writes: Writes;
+  /** It returns its numbers. */
+  readonly showsNumbers: boolean;
+  readonly proof?: Proof | undefined;
+}
+
+export type WriteBatch = PlainBatch | NumberedBatch;
+
+export function writeOfPut(key: Key, { value, expiryMs, ttlMs }: SetOperation): Writes[number] {
   const words = [toByteString(value), String(expiryMs)];
   return ttlMs === undefined ? ["put", key, words] : ["put-for", key, [...words, String(ttlMs)]];
 }
@@ -131,21 +173,27 @@ export function isWriteBatch(packed: unknown): packed is WriteBatch {
 /** For each write of the type "version", that of its key after the batch. 0: the key is absent. */
 export type BatchVersions = readonly number[];
 
-/** False: a check does not hold. It shows new versions only on request, because that ends its group commit (C10). */
-export function runWriteBatch(
-  { checks, writes }: WriteBatch,
-  keyspace: Keyspace,
-  onThrown?: (type: WriteType, key: Key) => void,
-): boolean | BatchVersions {
-  for (const [key, version] of checks) {
-    const holds = keyspace.kindOf(key) === null ? version === 0 : keyspace.isUnchanged(key, version);
-    if (!holds) return false;
+/** False: a check does not hold. */
+export type BatchOutcome = boolean | BatchVersions | BatchNumbers | Unproven;
+
+type OnThrown = (type: WriteType, key: Key) => void;
+
+/** It shows new versions only on request, because that ends its group commit (C10). */
+export function runWriteBatch(batch: WriteBatch, keyspace: Keyspace, onThrown?: OnThrown): BatchOutcome {
+  const { writes } = batch;
+  const showsNumbers = "conditions" in batch && batch.showsNumbers;
+  if ("conditions" in batch) {
+    // The first try may have changed what the conditions look at, so the ids come before them (A1).
+    const earlier = recallAppends(writes, batch.proof, keyspace, (key) => onThrown?.("logs.append", key));
+    if (earlier === "conflict") return false;
+    if (earlier !== "new") return showsNumbers || "epochs" in earlier ? earlier : true;
   }
-  for (const [type, key, [token]] of writes)
-    if (type === "fence" && tokenAt(keyspace, key) !== Number(token)) return false;
+  if (!holds("conditions" in batch ? batch.conditions : batch.checks, writes, keyspace)) return false;
+  const numbers: (string | null)[] = [];
   for (const [type, key, words] of writes) {
     try {
-      WRITES[type](keyspace, key, words);
+      const result = WRITES[type](keyspace, key, words);
+      if (showsNumbers) numbers.push(NUMBERING.has(type) ? String(result) : null);
     } catch (error) {
       // The run is void. The other writes still run, so that the next run has their pages too (C8).
       if (error !== PAGE_MISS) {
@@ -155,6 +203,15 @@ export function runWriteBatch(
     }
     keyspace.endCommand();
   }
+  if (showsNumbers) return { numbers };
   const shown = writes.filter(([type]) => type === "version");
   return shown.length === 0 || shown.map(([, key]) => (keyspace.kindOf(key) === null ? 0 : keyspace.stampOf(key)));
+}
+
+function holds(checks: Checks, writes: Writes, keyspace: Keyspace): boolean {
+  return (
+    checks.every(([key, version]) =>
+      keyspace.kindOf(key) === null ? version === 0 : keyspace.isUnchanged(key, version),
+    ) && writes.every(([type, key, words]) => type !== "fence" || tokenAt(keyspace, key) === Number(words[0]))
+  );
 }

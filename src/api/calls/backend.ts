@@ -17,9 +17,10 @@ import type { PrefixReceiver } from "./prefix-watches.ts";
 import type { ShownKind } from "../../values/content.ts";
 import type { KeyPage } from "../../values/key-lists.ts";
 import type { Append, Appended } from "../../values/structures/log.ts";
+import type { Unproven } from "../../values/structures/log-batch.ts";
 import type { Attempt, AttemptResult, Withdrawal } from "../locks/steps.ts";
 import type { ExpiresAt, NodeExpiry, SetOptions } from "../node/arguments.ts";
-import type { NodeBatchOperation, WrittenBatch } from "../node/batch.ts";
+import type { BatchExtras, NodeBatchOperation, WrittenBatch } from "../node/batch.ts";
 import type { HeldFence } from "../node/ranges/deletions.ts";
 import type { NodeStatus } from "../node/status.ts";
 import type { Versioned } from "../node/versioned.ts";
@@ -45,10 +46,15 @@ export interface KeyRequests {
   expire(key: Key, when: ExpiresAt): boolean;
   /** `call` is a name such as "hash.set". */
   structure(key: Key, call: string, values: readonly unknown[]): unknown;
+  "logs.append"(key: Key, append: Append): Appended;
 }
 
 export interface Requests extends KeyRequests {
-  batch(operations: readonly NodeBatchOperation[], withVersions: boolean): WrittenBatch | null;
+  batch(
+    operations: readonly NodeBatchOperation[],
+    withVersions: boolean,
+    extras?: BatchExtras,
+  ): WrittenBatch | Unproven | null;
   waitForChange(key: Key, version: number, signal: AbortSignal | undefined): Versioned | null;
   keys(prefix: Key, cursor: number): KeyPage;
   /** Deletes in several steps, and counts the keys that existed. Null: the fence has stopped it. */
@@ -56,7 +62,6 @@ export interface Requests extends KeyRequests {
   /** The requests of watches wait for the start of a node without a limit, and `close` does not wait for them. */
   "watch.list"(query: PageQuery): RangePage;
   "watch.read"(keys: readonly Key[], mayHaveExpired: boolean): readonly Loaded[];
-  "logs.append"(key: Key, append: Append): Appended;
   "logs.read"(key: Key, from: number, count: number): LogPage;
   "logs.checkpoint"(key: Key, snapshot: Snapshot, keep: number): Checkpointed;
   "logs.snapshot"(key: Key): Snapshot | null;

@@ -48,6 +48,7 @@ const time = z.int().min(0);
 const name = z.string().regex(/^\w{1,40}$/);
 const ttl = z.int().min(TTL_MS.least).max(TTL_MS.most);
 const lockValue = z.instanceof(Uint8Array).refine(({ length }) => length <= 2 * MAX_LOCK_VALUE_BYTES);
+const proof = z.strictObject({ sinceMs: time, epochs: z.array(z.string().max(40)).optional() });
 const ALL = spanOfPrefix(rawKey(USER_NAMESPACE));
 /** A bound is made of a prefix and a key. */
 const bound = z.custom<string>((text) => text === ALL.high || isKey(text, 2 * MAX_KEY_BYTES));
@@ -113,7 +114,11 @@ export const RULES: { readonly [Name in RequestName]: Rule<Parameters<Requests[N
     },
   },
   batch: {
-    shape: z.tuple([z.array(z.unknown()), z.boolean()]),
+    shape: z.tuple([
+      z.array(z.unknown()),
+      z.boolean(),
+      z.strictObject({ results: z.boolean(), proof: proof.optional() }).optional(),
+    ]),
     writes: () => true,
     key: ([[first]]) => keyOfOperation(first),
     needs: ([operations]) => operations.map((operation) => [commandOfOperation(operation), keyOf(operation.key)]),

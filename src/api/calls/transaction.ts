@@ -2,6 +2,7 @@
 import type { OnlyKnown } from "../../config/known-options.ts";
 import { refuseSurplusArguments } from "../../callers/no-options.ts";
 import { entryOf, type NodeEntry, type NodeRange, type NodeRangeOptions, rangeOf } from "../node/range.ts";
+import { TransactionLogs } from "../logs/transaction-logs.ts";
 import type { Caller } from "./caller.ts";
 import { KeyCalls } from "./key-calls.ts";
 import { sourceIn } from "./transaction-range.ts";
@@ -13,9 +14,13 @@ export interface NodeTransactionOptions {
 
 /** The argument of {@link PlogDatabase.transaction}. Its calls see its earlier writes, and nobody else does before the commit. */
 export class NodeTransaction extends KeyCalls<boolean> {
+  /** Appends to logs with the commit. */
+  readonly logs: TransactionLogs;
+
   /** @internal */
   constructor(caller: Caller) {
     super(caller, (version) => version !== null);
+    this.logs = new TransactionLogs(caller);
   }
 
   /**

@@ -3,7 +3,10 @@ import { ownBytesOf } from "../../buffers/kept-buffers.ts";
 import { clientBytes, type Key, userKey } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import { type Bytes, bytesOf } from "../../callers/bytes.ts";
-import { MAX_KEY_BYTES } from "../node/arguments.ts";
+import type { Append, Appended } from "../../values/structures/log.ts";
+import { appendError } from "../errors.ts";
+import { invalid, MAX_KEY_BYTES } from "../node/arguments.ts";
+import type { AppendOptions } from "./types.ts";
 
 /** Indexes and ids have 48 bits. */
 export const MAX_NUMBER = 2 ** 48 - 1;
@@ -27,6 +30,37 @@ export function byteStringOf(name: string, given: Bytes, maxBytes: number): stri
 export function checkLength(name: string, length: number, maxBytes: number): void {
   if (length <= maxBytes) return;
   throw new PlogError("TOO_LARGE", `\`${name}\` has at most ${maxBytes} bytes, not ${length}`, "not-applied");
+}
+
+export const APPEND_NAMES = { expectedIndex: true, requestId: true, after: true } as const;
+
+export function checkedAppend(entry: Bytes, options: AppendOptions, maxValueBytes: number): Append {
+  const { expectedIndex, requestId, after } = options;
+  if (requestId !== undefined && (typeof requestId !== "string" || requestId === ""))
+    throw new TypeError("`requestId` is a text that is not empty");
+  if (after !== undefined && requestId === undefined) throw new TypeError("`after` needs a `requestId`");
+  return {
+    entry: byteStringOf("entry", entry, maxValueBytes),
+    expectedIndex: expectedIndex === undefined ? undefined : wholeOf("expectedIndex", expectedIndex, 1),
+    requestId: requestId === undefined ? undefined : byteStringOf("requestId", requestId, MAX_REQUEST_ID_BYTES),
+    after: after === undefined ? undefined : wholeOf("after", after, 0),
+  };
+}
+
+/** Tells the requests of one batch or transaction apart. Each log has its own ids. */
+export function requestName(key: Key, requestId: string): string {
+  return `${key.length} ${key}${requestId}`;
+}
+
+export function repeatedIdError(): PlogError {
+  return invalid("two appends to this log have the same `requestId`; give each its own");
+}
+
+/** Null: the entry would not get its expected index. Throws a PlogError for the other refusals. */
+export function indexOf(appended: Appended): number | null {
+  if (typeof appended === "number") return appended;
+  if (appended === "conflict") return null;
+  throw appendError(appended);
 }
 
 export function snapshotOf(given: Bytes): string {

@@ -3,13 +3,15 @@ import { PlogError } from "../../base/plog-error.ts";
 import type { LogPage } from "../../executor/logs/log-calls.ts";
 import type { Bytes } from "../../callers/bytes.ts";
 import { asCalls, tracedCall } from "../calls/caller.ts";
-import { checkOptions, invalid, signalOf } from "../node/arguments.ts";
+import { checkOptions, flagOf, signalOf } from "../node/arguments.ts";
 import {
+  APPEND_NAMES,
   bufferOf,
-  byteStringOf,
+  checkedAppend,
+  indexOf,
   keyOf,
+  MAX_NUMBER,
   MAX_PAGE_ENTRIES,
-  MAX_REQUEST_ID_BYTES,
   snapshotOf,
   wholeOf,
 } from "./arguments.ts";
@@ -49,49 +51,57 @@ export class Logs {
    * ```
    */
   async append(entity: string, entry: Bytes, options: AppendOptions = {}): Promise<number | null> {
-    checkOptions("append", options, { expectedIndex: true, requestId: true, after: true });
-    const { expectedIndex, requestId, after } = options;
-    if (requestId !== undefined && (typeof requestId !== "string" || requestId === ""))
-      throw new TypeError("`requestId` is a text that is not empty");
-    if (after !== undefined && requestId === undefined) throw new TypeError("`after` needs a `requestId`");
-    const append = {
-      entry: byteStringOf("entry", entry, this.#host.maxValueBytes()),
-      expectedIndex: expectedIndex === undefined ? undefined : wholeOf("expectedIndex", expectedIndex, 1),
-      requestId: requestId === undefined ? undefined : byteStringOf("requestId", requestId, MAX_REQUEST_ID_BYTES),
-      after: after === undefined ? undefined : wholeOf("after", after, 0),
-    };
-    const result = await this.#host.ask("logs.append", keyOf(entity), append);
-    if (result === "reused")
-      throw invalid("the log has another entry with this `requestId`; give each request its own");
-    if (result !== "forgotten") return result === "conflict" ? null : result;
-    const text = "the log no longer knows whether an earlier try has succeeded; this one has appended nothing";
-    throw new PlogError("UNKNOWN", text, "unknown");
+    checkOptions("append", options, APPEND_NAMES);
+    const append = checkedAppend(entry, options, this.#host.maxValueBytes());
+    return indexOf(await this.#host.ask("logs.append", keyOf(entity), append));
   }
 
   /**
    * Entries without gaps. Fewer than `limit` mean that the log ends there. Rejects with TRIMMED if one is gone.
+   * With `reverse`, the newest come first, and the first entry that is not trimmed is the end.
    *
    * @example
    * ```js
    * for (const word of ["a", "b", "c"]) await node.logs.append("words", word);
    * const entries = await node.logs.read("words", { from: 2 });
    * entries.map(({ index, value }) => `${index} ${Buffer.from(value)}`); // => ["2 b", "3 c"]
+   * (await node.logs.read("words", { reverse: true, limit: 2 })).map(({ index }) => index); // => [3, 2]
    * ```
    */
   async read(entity: string, options: ReadLogOptions = {}): Promise<LogEntry[]> {
-    checkOptions("read", options, { from: true, limit: true });
+    checkOptions("read", options, { from: true, limit: true, reverse: true });
+    const limit = wholeOf("limit", options.limit ?? 1000, 0);
+    if (flagOf("reverse", options.reverse))
+      return this.#readBackwards(entity, wholeOf("from", options.from ?? MAX_NUMBER, 0), limit);
     let index = wholeOf("from", options.from ?? 1, 1);
-    const end = index + wholeOf("limit", options.limit ?? 1000, 0);
+    const end = index + limit;
     const all: LogEntry[] = [];
     for (let wantedId: number | undefined; ;) {
       const { entries, logId, first, last } = await this.#page(entity, index, Math.min(end - index, MAX_PAGE_ENTRIES));
       wantedId ??= logId;
-      if (logId !== wantedId) throw new PlogError("FOREIGN", "the log was deleted while it was read");
+      if (logId !== wantedId) throw deletedMeanwhile();
       if (entries === null)
         throw new PlogError("TRIMMED", `the entries below ${first} are trimmed; begin with the snapshot`);
       for (const entry of entries) all.push({ index: index++, value: bufferOf(entry) });
       if (index > last || index === end) return all;
     }
+  }
+
+  /** Finds the end of the log, and reads the wanted entries forwards. */
+  async #readBackwards(entity: string, from: number, limit: number): Promise<LogEntry[]> {
+    const { logId, first, last } = await this.#page(entity, 1, 0);
+    const end = Math.min(from, last) + 1;
+    let all: LogEntry[] = [];
+    for (let index = Math.max(first, end - limit); index < end;) {
+      const page = await this.#page(entity, index, Math.min(end - index, MAX_PAGE_ENTRIES));
+      if (page.logId !== logId) throw deletedMeanwhile();
+      if (page.first >= end) return this.#readBackwards(entity, from, limit); // the newest entries are others by now
+      if (page.entries === null) {
+        all = [];
+        index = page.first;
+      } else for (const entry of page.entries) all.push({ index: index++, value: bufferOf(entry) });
+    }
+    return all.reverse();
   }
 
   /**
@@ -192,6 +202,10 @@ export class Logs {
   #page(entity: string, from: number, count: number): Promise<LogPage> {
     return this.#host.ask("logs.read", keyOf(entity), from, count);
   }
+}
+
+function deletedMeanwhile(): PlogError {
+  return new PlogError("FOREIGN", "the log was deleted while it was read");
 }
 
 asCalls(

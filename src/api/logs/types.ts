@@ -33,8 +33,10 @@ export interface LogEntry {
 }
 
 export interface ReadLogOptions {
-  /** The first index. Default: 1. */
+  /** The first index. Default: 1, and with `reverse` that of the newest entry. */
   readonly from?: number | undefined;
+  /** Reads from `from` downwards. */
+  readonly reverse?: boolean | undefined;
   /** Most entries. Default: 1000. */
   readonly limit?: number | undefined;
 }

@@ -1,7 +1,8 @@
 /** Checks the operations of `node.batch`, and makes one call of the executor from them, which can travel. */
+import { isUtf8 } from "node:buffer";
 import { PlogError } from "../../base/plog-error.ts";
 import { describeCall, namedError, shownName } from "../errors.ts";
-import type { Key } from "../../base/key.ts";
+import { clientBytes, type Key } from "../../base/key.ts";
 import { isOptions, refuseUnknownOptions } from "../../config/known-options.ts";
 import type { Call, Overwrites } from "../../executor/call.ts";
 import type { Bytes } from "../../callers/bytes.ts";
@@ -9,13 +10,16 @@ import { isOverwrite } from "../../paxos/outline.ts";
 import type { Keyspace } from "../../values/keyspace.ts";
 import { NO_EXPIRY, type SetOperation } from "../../values/operation.ts";
 import {
-  type BatchVersions,
+  type BatchOutcome,
   putOf,
   runWriteBatch,
   type WriteBatch,
   writeOfPut,
   type WriteType,
 } from "../../values/write-batch.ts";
+import { type Proof, type Unproven, wordsOfAppend } from "../../values/structures/log-batch.ts";
+import { checkedAppend, repeatedIdError, requestName } from "../logs/arguments.ts";
+import type { AppendOptions } from "../logs/types.ts";
 import {
   deltaOf,
   type Expiry,
@@ -46,7 +50,7 @@ export interface Fence {
   readonly token: number;
 }
 
-/** An operation on a counter, an expiry time or a structure. It does what the method of its name does. */
+/** An operation on a counter, an expiry time, a structure or a log. It does what the method of its name does. */
 export type PartOperation<Name = Bytes> = { readonly key: Name } & (
   | { readonly type: "increment"; readonly by?: bigint | number | undefined }
   | { readonly type: "append" | "list.push" | "list.unshift"; readonly value: Bytes }
@@ -61,12 +65,23 @@ export type PartOperation<Name = Bytes> = { readonly key: Name } & (
   | { readonly type: "sortedSet.increment"; readonly member: Bytes; readonly by?: number | undefined }
   | { readonly type: "stream.add"; readonly fields: Fields }
   | { readonly type: "stream.trim"; readonly maxLength: number }
+  /** If the log knows the `requestId`, the whole batch is skipped. `expectedIndex` is a condition of the batch. */
+  | ({ readonly type: "logs.append"; readonly value: Bytes } & AppendOptions)
 );
 
 /** One operation of {@link PlogDatabase.batch}. */
 export type NodeBatchOperation = KeyOperation | Fence | PartOperation;
 
+/** The further arguments of the request. A node of the previous release refuses one that has them. */
+export interface BatchExtras {
+  readonly results: boolean;
+  /** Of a batch with a request id. */
+  readonly proof?: Proof | undefined;
+}
+
 export interface WrittenBatch {
+  /** For each operation but the checks, its index or its sum as text, or null. Only if they are wanted, and not of mere puts. */
+  readonly numbers?: readonly (string | null)[];
   /** Empty unless they are wanted. */
   readonly versions: number[];
   /** The keys to which it has written a string. */
@@ -98,6 +113,7 @@ const TYPES: Readonly<
   "sortedSet.trim": { command: "zremrangebyrank", fields: ["start", "end"] },
   "stream.add": { command: "xadd", fields: ["fields"] },
   "stream.trim": { command: "xtrim", fields: ["maxLength"] },
+  "logs.append": { command: "xadd", fields: ["value", "requestId", "after", "expectedIndex"] },
 };
 
 /** After these writes, the key holds a string. */
@@ -129,7 +145,14 @@ class CheckedBatch {
   bytes = 0;
   /** The writes whose expiry times are set when the batch has its turn, by their indexes. */
   readonly #timed: [at: number, expiry: Expiry][] = [];
+  /** Null: it appends to no log. Otherwise each request id, with its key. */
+  #requests: Set<string> | null = null;
+  readonly #extras: BatchExtras | undefined;
   #packed: WriteBatch | null = null;
+
+  constructor(extras: BatchExtras | undefined) {
+    this.#extras = extras;
+  }
 
   add(operation: NodeBatchOperation, maxValueBytes: number, showsVersion: boolean): void {
     checkFields(operation);
@@ -143,11 +166,22 @@ class CheckedBatch {
       this.bytes += value.length;
     } else {
       const words = wordsOf(operation, maxValueBytes);
+      if (operation.type === "logs.append") this.#noteAppend(key, operation.requestId, showsVersion);
       const expiry = operation.type === "expire" ? expiryIn(operation) : null;
       this.#addWrite(key, { kind: operation.type, words }, expiry);
       for (const word of words) this.bytes += word.length;
     }
     if (showsVersion) this.#addWrite(key, SHOW_VERSION, null);
+  }
+
+  #noteAppend(key: Key, requestId: string | undefined, showsVersion: boolean): void {
+    if (!isUtf8(Buffer.from(clientBytes(key), "latin1"))) throw new TypeError("the key of a log is well-formed text");
+    const requests = (this.#requests ??= new Set());
+    if (requestId === undefined) return;
+    if (showsVersion) throw invalid("a batch with a `requestId` returns no `versions`, because a repetition has none");
+    const request = requestName(key, requestId);
+    if (requests.has(request)) throw repeatedIdError();
+    requests.add(request);
   }
 
   #addWrite(key: Key, write: SetOperation | OtherWrite, expiry: Expiry | null): void {
@@ -173,13 +207,16 @@ class CheckedBatch {
 
   /** The form in which it runs, and travels. */
   pack(): WriteBatch {
-    return (this.#packed ??= {
-      checks: this.checks,
-      writes: this.writes.map((write, at) => {
-        const key = this.keys[at] as Key;
-        return write.kind === "set" ? writeOfPut(key, write) : [write.kind, key, write.words];
-      }),
+    if (this.#packed !== null) return this.#packed;
+    const writes = this.writes.map((write, at): WriteBatch["writes"][number] => {
+      const key = this.keys[at] as Key;
+      return write.kind === "set" ? writeOfPut(key, write) : [write.kind, key, write.words];
     });
+    const { results: showsNumbers = false, proof } = this.#extras ?? {};
+    return (this.#packed =
+      showsNumbers || this.#requests !== null
+        ? { conditions: this.checks, writes, showsNumbers, proof }
+        : { checks: this.checks, writes });
   }
 
   /** The keys that hold a string after it. */
@@ -192,9 +229,9 @@ class CheckedBatch {
 export async function writeBatch(
   calls: ExecutorCalls,
   operations: readonly NodeBatchOperation[],
-  { versions }: { readonly versions: boolean },
-): Promise<WrittenBatch | null> {
-  const batch = new CheckedBatch();
+  { versions, extras }: { readonly versions: boolean; readonly extras?: BatchExtras | undefined },
+): Promise<WrittenBatch | Unproven | null> {
+  const batch = new CheckedBatch(extras);
   const maxValueBytes = calls.host.maxValueBytes();
   let at = 0;
   try {
@@ -208,7 +245,13 @@ export async function writeBatch(
   const call = new BatchCall(batch, versions);
   try {
     const result = await calls.run(call, () => call.prepare(calls.host.nowMs));
-    return result === false ? null : { versions: result === true ? [] : [...result], strings: batch.strings() };
+    if (result === false) return null;
+    if (result !== true && "epochs" in result) return result;
+    const strings = batch.strings();
+    if (result === true) return { versions: [], strings };
+    return "numbers" in result
+      ? { versions: [], strings, numbers: result.numbers }
+      : { versions: [...result], strings };
   } catch (error) {
     const { thrownAt } = call;
     const isOfCluster = error instanceof PlogError && (error.retryable || error.code === "UNKNOWN");
@@ -216,7 +259,7 @@ export async function writeBatch(
   }
 }
 
-class BatchCall implements Call<boolean | BatchVersions> {
+class BatchCall implements Call<BatchOutcome> {
   readonly access = "write";
   readonly hasDistinctKeys = true;
   readonly keys: readonly Key[];
@@ -240,7 +283,7 @@ class BatchCall implements Call<boolean | BatchVersions> {
     this.overwrites = overwrites === null ? undefined : () => overwrites;
   }
 
-  run(keyspace: Keyspace): boolean | BatchVersions {
+  run(keyspace: Keyspace): BatchOutcome {
     this.thrownAt = null;
     return runWriteBatch(this.pack(), keyspace, (type, key) => {
       this.thrownAt = [type === "put-for" ? "put" : type, key];
@@ -325,6 +368,8 @@ function wordsOf(operation: Exclude<NodeBatchOperation, { type: "check" | "put" 
     case "sortedSet.set":
       checkScore(operation.score);
       return [textOf(operation.member), String(operation.score)];
+    case "logs.append":
+      return wordsOfAppend(checkedAppend(operation.value, operation, maxValueBytes));
     case "stream.add": {
       const words = pairsOf(operation.fields).flat();
       if (words.length === 0) throw invalid("an entry has at least one field");

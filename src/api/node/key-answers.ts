@@ -10,9 +10,11 @@ import type { Keyspace } from "../../values/keyspace.ts";
 import { tokenAt } from "../../values/lock-value.ts";
 import { type Condition, NO_EXPIRY, type Step } from "../../values/operation.ts";
 import type { StepAnswer } from "../../values/steps.ts";
+import type { Append, Appended } from "../../values/structures/log.ts";
 import type { Answers, KeyRequests } from "../calls/backend.ts";
 import { answerOnStructure } from "../calls/structures.ts";
 import { failureError } from "../errors.ts";
+import type { TransactionAppends } from "../logs/transaction-appends.ts";
 import {
   deltaOf,
   type ExpiresAt,
@@ -51,6 +53,7 @@ export function comparedExpiry(options: NodeExpiry | undefined): Expiry {
 /** One run of a transaction, as its answers need it. */
 export interface Drafts {
   readonly run: RunOnKey;
+  readonly appends: TransactionAppends;
   maxValueBytes(): number;
   /** Valid within a step on its key. */
   versionBefore(key: Key): number;
@@ -90,6 +93,11 @@ export class DraftAnswers implements Answers<KeyRequests> {
 
   structure(key: Key, call: string, values: readonly unknown[]): Promise<unknown> {
     return answerOnStructure(this.#drafts.run, key, call, values);
+  }
+
+  "logs.append"(key: Key, append: Append): Promise<Appended> {
+    const drafts = this.#drafts;
+    return drafts.appends.append(drafts.run, key, append, drafts.maxValueBytes());
   }
 
   get(key: Key): Promise<Versioned | null> {

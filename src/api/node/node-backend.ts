@@ -214,7 +214,7 @@ function answersOf(
       };
       return (await single.write(key, operation)).status === "ok";
     },
-    batch: (operations, versions) => writeBatch(calls, operations, { versions }),
+    batch: (operations, versions, extras) => writeBatch(calls, operations, { versions, extras }),
     waitForChange: (key, version, signal) =>
       single.waitForChange(key, versionOf(version), signalOf(signal), mostWaitBytes),
     keys: (prefix, cursor) => many.keys(prefix, cursor),

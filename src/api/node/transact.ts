@@ -10,6 +10,7 @@ import type { PageQuery, RangePage } from "../../services/keys/ranges.ts";
 import type { KeyState } from "../../values/content.ts";
 import type { Keyspace } from "../../values/keyspace.ts";
 import { thrownError } from "../errors.ts";
+import { TransactionAppends } from "../logs/transaction-appends.ts";
 import type { ExecutorCalls } from "./calls.ts";
 import { countLoaded, KeyDraft } from "./key-draft.ts";
 import type { ManyKeys } from "./many-keys.ts";
@@ -112,6 +113,7 @@ class Run implements RangedRun, Drafts {
   readonly calls: ExecutorCalls;
   readonly listings: ManyKeys;
   readonly drafts = new Map<Key, KeyDraft>();
+  readonly appends = new TransactionAppends();
   loadedBytes = 0;
   failure: unknown = null;
   readonly #reserved: ReadonlySet<Key>;
@@ -142,9 +144,11 @@ class Run implements RangedRun, Drafts {
       settled = { status: "rejected", reason };
     }
     this.#isOver = true;
+    if (settled.status === "fulfilled") this.failure ??= this.appends.refusal;
     const drafts = [...this.drafts.values()];
     try {
-      const lost = await this.#confirm(settled.status === "fulfilled" && this.failure === null).catch(withOutcome);
+      const commits = settled.status === "fulfilled" && this.failure === null && !this.appends.isRepetition();
+      const lost = await this.#confirm(commits).catch(withOutcome);
       if (lost === null || lost.length > 0) return { lost: lost ?? [], turns: this.#ranges?.turns() ?? [] };
       const strings = drafts.filter((draft) => draft.hasHeldString).map(({ key }) => key);
       if (this.failure === null && settled.status === "fulfilled") return { result: settled.value, strings };

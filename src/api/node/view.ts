@@ -5,6 +5,7 @@ import type { Bytes } from "../../callers/bytes.ts";
 import { copied } from "../../callers/context.ts";
 import { refuseSurplusArguments } from "../../callers/no-options.ts";
 import type { DeletePrefixOptions } from "../calls/delete-prefix.ts";
+import { type BatchOptions, type BatchResults, shownBy } from "../calls/batches.ts";
 import type { KeyCalls } from "../calls/key-calls.ts";
 import { ViewCalls, ViewNames, type ViewTransaction } from "../calls/view-calls.ts";
 import type { NodeElection } from "../locks/election.ts";
@@ -17,8 +18,6 @@ import {
   type KeyOperation,
   type NodeBatchOperation,
   type PartOperation,
-  type VersionsOptions,
-  wantsVersions,
 } from "./batch.ts";
 import { type Encoding, encodingOf } from "../calls/encodings.ts";
 import type { KeyList, KeysOptions } from "./keys.ts";
@@ -46,6 +45,7 @@ export type ViewOperation<Value> = KeyOperation<string, Value> | PartOperation<s
 interface Viewed extends KeyCalls<number | null> {
   deletePrefix(prefix: Bytes, options: DeletePrefixOptions): Promise<number | null>;
   batch(operations: readonly NodeBatchOperation[], options: { readonly versions: true }): Promise<number[] | null>;
+  batch(operations: readonly NodeBatchOperation[], options: { readonly results: true }): Promise<unknown[] | null>;
   batch(operations: readonly NodeBatchOperation[]): Promise<boolean>;
   transaction<Result>(
     body: (tx: NodeTransaction) => Promise<Result> | Result,
@@ -210,6 +210,19 @@ export class NodeView<Value> extends ViewCalls<Value, number | null> {
    */
   batch(operations: readonly ViewOperation<Value>[], options: { readonly versions: true }): Promise<number[] | null>;
   /**
+   * Applies a batch, and returns its indexes and sums.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.batch([{ type: "increment", key: "count" }], { results: true }); // => [1n]
+   * ```
+   */
+  batch<const Operations extends readonly ViewOperation<Value>[]>(
+    operations: Operations,
+    options: { readonly results: true },
+  ): Promise<BatchResults<Operations> | null>;
+  /**
    * Applies operations on keys of the view at one moment.
    *
    * @example
@@ -221,11 +234,13 @@ export class NodeView<Value> extends ViewCalls<Value, number | null> {
   batch(operations: readonly ViewOperation<Value>[]): Promise<boolean>;
   async batch(
     operations: readonly ViewOperation<Value>[],
-    options?: VersionsOptions,
-  ): Promise<boolean | number[] | null> {
+    options?: BatchOptions,
+  ): Promise<boolean | readonly unknown[] | null> {
     checkArray("operations", operations);
     const all = Array.from(operations, (operation) => this.operation(operation));
-    return wantsVersions("batch", options) ? this.#node.batch(all, { versions: true }) : this.#node.batch(all);
+    const shown = shownBy(options);
+    if (shown === "results") return this.#node.batch(all, { results: true });
+    return shown === "versions" ? this.#node.batch(all, { versions: true }) : this.#node.batch(all);
   }
 
   /**

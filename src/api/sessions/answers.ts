@@ -27,6 +27,7 @@ const IN_TRANSACTIONS = [
   "append",
   "expire",
   "structure",
+  "logs.append",
 ] as const satisfies readonly (keyof KeyRequests)[];
 
 const SHAPES = {

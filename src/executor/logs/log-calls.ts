@@ -1,7 +1,14 @@
 /** The operations on one log, as calls of the executor. A snapshot is stored and loaded in parts, one call for each. */
 import type { Key } from "../../base/key.ts";
 import type { Keyspace } from "../../values/keyspace.ts";
-import { type Append, type Appended, Log, type LogHead } from "../../values/structures/log.ts";
+import {
+  type Append,
+  type Appended,
+  circumstancesOf,
+  type Log,
+  type LogHead,
+  logOf,
+} from "../../values/structures/log.ts";
 import type { Call, CallFailure, CallOutcome } from "../call.ts";
 import { PURPOSE } from "../../values/purpose.ts";
 
@@ -60,7 +67,7 @@ export class LogCalls {
   }
 
   append(key: Key, append: Append, done: Done<Appended>): void {
-    const run = (keyspace: Keyspace): Appended => logOf(keyspace, key).append(append, keyspace);
+    const run = (keyspace: Keyspace): Appended => logOf(keyspace, key).append(append, circumstancesOf(keyspace, key));
     this.#submit({ keys: [key], access: "write", bytes: append.entry.length, run }, done);
   }
 
@@ -119,10 +126,6 @@ export class LogCalls {
   isSameSnapshot(one: LogHead, other: LogHead): boolean {
     return one.logId === other.logId && one.checkpoint === other.checkpoint;
   }
-}
-
-function logOf(keyspace: Keyspace, key: Key): Log {
-  return new Log(keyspace.tree(key, "log"));
 }
 
 interface Upload extends Snapshot {

@@ -13,6 +13,8 @@
  * | 3 upload offset | a chunk of a snapshot                                              |
  */
 import { assert } from "../../base/assert.ts";
+import type { Key } from "../../base/key.ts";
+import type { Keyspace } from "../keyspace.ts";
 import { uint48, uint48At } from "./big-endian.ts";
 import { xxh3 } from "../xxh3.ts";
 import { toBytes } from "./byte-string.ts";
@@ -39,6 +41,8 @@ const FIELDS = {
   /** The number of the latest upload, and the time of its latest part. It is complete if it equals `snapshot`. */
   upload: 9,
   uploadMs: 10,
+  /** The log has the ids of all appends to its key after this time. 0: of all that there ever were. */
+  knownSinceMs: 11,
 } as const;
 type Field = keyof typeof FIELDS;
 
@@ -46,6 +50,8 @@ type Field = keyof typeof FIELDS;
 export const REQUEST_MEMORY_MS = 600_000;
 /** An upload that has been silent this long gives way to another one. */
 export const UPLOAD_SILENCE_MS = 10_000;
+/** The times of two nodes, or of a node and its client, differ by less, unless clocks are reported as wrong. */
+const CLOCK_ERROR_MS = 2000;
 /** More than one, so that appends forget ids faster than they add them. */
 const FORGOTTEN_PER_APPEND = 2;
 const FORGOTTEN_PER_CHECKPOINT = 1000;
@@ -77,10 +83,21 @@ export interface Append {
  */
 export type Appended = number | "conflict" | "forgotten" | "reused";
 
-/** The time and the random numbers of a run. */
+/** What a log needs of its run. */
 interface Circumstances {
   readonly nowMs: number;
   random(): number;
+  /** True if the key has never had a value, so that no deletion has taken request ids with it. */
+  isFirstOfKey(): boolean;
+}
+
+export function logOf(keyspace: Keyspace, key: Key): Log {
+  return new Log(keyspace.tree(key, "log"));
+}
+
+export function circumstancesOf(keyspace: Keyspace, key: Key): Circumstances {
+  // Stamps only rise, also across deletions (C1).
+  return { nowMs: keyspace.nowMs, random: () => keyspace.random(), isFirstOfKey: () => keyspace.isUnchanged(key, 0) };
 }
 
 const digestOf = (entry: string): string => xxh3(toBytes(entry));
@@ -103,18 +120,41 @@ export class Log {
     };
   }
 
-  append({ entry, requestId, after, expectedIndex }: Append, run: Circumstances): Appended {
+  /** What an earlier try of the request has left. Null: the request is new. */
+  recall({ entry, requestId, after, expectedIndex }: Append): Exclude<Appended, "conflict"> | null {
+    if (requestId === undefined) return null;
+    const known = this.#tree.get(BY_REQUEST + requestId);
+    if (known !== undefined) return this.#isSame(known, entry) ? uint48At(known, 0) : "reused";
+    const last = this.#get("last");
+    if ((expectedIndex ?? (after ?? last) + 1) <= this.#get("forgotten")) return "forgotten";
+    // The log has never had the index `after`, so the first try may have gone to a log that is deleted.
+    return after !== undefined && after > last ? "forgotten" : null;
+  }
+
+  /** While it stays the same, the log has lost no id. Null: the log does not exist. */
+  get epoch(): string | null {
+    return this.#get("last") === 0 ? null : `${this.#get("id")} ${this.#get("forgotten")}`;
+  }
+
+  /** True if the log has the id of each append to its key since that time (A4). */
+  knowsAllSince(sinceMs: number, run: Circumstances): boolean {
+    if (this.#get("last") === 0) return run.isFirstOfKey();
+    const knownSinceMs = this.#get("knownSinceMs");
+    return knownSinceMs === 0 || knownSinceMs + CLOCK_ERROR_MS < sinceMs;
+  }
+
+  append(append: Append, run: Circumstances): Appended {
+    return this.recall(append) ?? this.add(append, run);
+  }
+
+  /** Appends a request that `recall` has found to be new. */
+  add({ entry, requestId, expectedIndex }: Append, run: Circumstances): number | "conflict" {
     const index = this.#get("last") + 1;
-    if (requestId !== undefined) {
-      const known = this.#tree.get(BY_REQUEST + requestId);
-      if (known !== undefined) return this.#isSame(known, entry) ? uint48At(known, 0) : "reused";
-      const earliest = expectedIndex ?? (after === undefined ? index : after + 1);
-      if (earliest <= this.#get("forgotten")) return "forgotten";
-      // The log has never had the index `after`, so the first try may have gone to a log that is deleted.
-      if (after !== undefined && after >= index) return "forgotten";
-    }
     if (expectedIndex !== undefined && expectedIndex !== index) return "conflict";
-    if (index === 1) this.#set("id", 1 + Math.floor(run.random() * (2 ** 48 - 1)));
+    if (index === 1) {
+      if (!run.isFirstOfKey()) this.#set("knownSinceMs", run.nowMs);
+      this.#set("id", 1 + Math.floor(run.random() * (2 ** 48 - 1)));
+    }
     const bytes = this.#get("bytes");
     this.#tree.add(ENTRIES + uint48(index), uint48(bytes) + entry);
     this.#set("last", index);
@@ -212,6 +252,7 @@ export class Log {
       this.#tree.delete(key);
       this.#tree.delete(BY_REQUEST + value.slice(WIDTH));
       this.#set("forgotten", uint48At(key, 1));
+      this.#set("knownSinceMs", Math.max(this.#get("knownSinceMs"), uint48At(value, 0)));
     }
   }
 

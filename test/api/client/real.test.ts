@@ -64,6 +64,8 @@ it("has the rights of its user, until these are revoked", async () => {
     () => db.delete("ann/1"),
     () => db.lock("shared/1"),
     () => db.logs.append("bob/1", "v"),
+    () => db.batch([{ type: "logs.append", key: "shared/log", value: "v", requestId: "1" }]),
+    () => db.transaction((tx) => tx.logs.append("shared/log", "v")),
     () => db.stream("bob/s").createGroup("g"),
     () => db.stream("bob/s").readGroup("g", "c"),
     () =>

@@ -15,7 +15,8 @@ const PART_BYTES = 8;
 function logWith(count: number) {
   const local = new LocalCommands(TINY);
   const use = <R>(work: (log: Log) => R) => local.call((keys) => work(new Log(keys.tree(KEY, "log"))));
-  const append = (one: Append) => use((log) => log.append(one, { nowMs: local.nowMs, random: () => 0.5 }));
+  const append = (one: Append) =>
+    use((log) => log.append(one, { nowMs: local.nowMs, random: () => 0.5, isFirstOfKey: () => true }));
   /** Runs the first call of an operation. The result runs the others, and returns its outcome. */
   const begin = <R>(operation: (calls: LogCalls, done: Done<R>) => void) => {
     const waiting: (() => void)[] = [];
@@ -91,7 +92,7 @@ describe("a log", () => {
   it("keeps its stored format", () => {
     const tree = Tree.open(null, new Map());
     const log = new Log(tree);
-    const run = { nowMs: 200, random: () => 0 };
+    const run = { nowMs: 200, random: () => 0, isFirstOfKey: () => true };
     for (const one of [{ entry: "one" }, { entry: "two" }, { entry: "three", requestId: "id" }]) log.append(one, run);
     for (let uploads = 0; uploads < 4; uploads++) log.beginUpload();
     log.addChunk(0, "state", 201);
