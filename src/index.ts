@@ -34,6 +34,7 @@ export type {
 export type { Fields, WaitOptions } from "./api/node/structures/common.ts";
 export { type ExpiresAt, MAX_KEY_BYTES, type NodeExpiry, type SetOptions } from "./api/node/arguments.ts";
 export type { Listing } from "./callers/listing.ts";
+export type { ReadArgument, ReadOptions } from "./api/calls/signals.ts";
 export type { NodeTransaction, NodeTransactionOptions } from "./api/calls/transaction.ts";
 export type { ShownKind as Kind } from "./values/content.ts";
 export type { Leader, NodeElection } from "./api/locks/election.ts";

@@ -16,6 +16,7 @@ import { asCalls, tracedCall } from "./calls/caller.ts";
 import { deleteAll, type DeletePrefixOptions, fenceIn } from "./calls/delete-prefix.ts";
 import { KeyCalls } from "./calls/key-calls.ts";
 import { Listings } from "./calls/listings.ts";
+import { type ReadOptions, throwIfAborted, unlessAborted } from "./calls/signals.ts";
 import { noteOutside, runTransaction } from "./calls/transactions.ts";
 import { NodeElection } from "./locks/election.ts";
 import type { NodeLock } from "./locks/lock.ts";
@@ -183,12 +184,12 @@ export class PlogDatabase extends KeyCalls<number | null> {
     body: (tx: NodeTransaction) => Promise<Result> | Result,
     options: NodeTransactionOptions = {},
   ): Promise<Result> {
-    checkOptions("transaction", options, { timeoutMs: true });
+    checkOptions("transaction", options, { timeoutMs: true, signal: true });
     const { timeoutMs } = options;
     if (typeof body !== "function") throw new TypeError("a transaction is a function: async (tx) => ...");
     if (timeoutMs !== undefined && (typeof timeoutMs !== "number" || !(timeoutMs >= 0)))
       throw new RangeError("`timeoutMs` is a number from 0");
-    const { result, strings } = await runTransaction(this.#backend, body, timeoutMs);
+    const { result, strings } = await runTransaction(this.#backend, body, timeoutMs, signalOf(options.signal));
     for (const key of strings) this.#listings.prefixWatches.note(key);
     return result;
   }
@@ -333,9 +334,14 @@ export class PlogDatabase extends KeyCalls<number | null> {
    * ```
    */
   keys(options: KeysOptions = {}): KeyList {
-    checkOptions("keys", options, { prefix: true, limit: true });
-    const checkOpen = (): void => this.#backend.closed.throwIfAborted();
-    return keyList(this.#listings.pages(prefixOf(options.prefix)), limitOf(options.limit), checkOpen);
+    checkOptions("keys", options, { prefix: true, limit: true, signal: true });
+    const signal = signalOf(options.signal);
+    const pages = this.#listings.pages(prefixOf(options.prefix));
+    const checkOpen = (): void => {
+      this.#backend.closed.throwIfAborted();
+      throwIfAborted(signal);
+    };
+    return keyList((cursor) => unlessAborted(signal, () => pages(cursor)), limitOf(options.limit), checkOpen);
   }
 
   /**
@@ -385,6 +391,7 @@ export class PlogDatabase extends KeyCalls<number | null> {
 
   /**
    * Follows one key: yields its present state, then each newer one. It can skip states, but never misses the latest.
+   * It outlasts an outage: it yields nothing meanwhile, and then the latest state.
    *
    * @example
    * ```js
@@ -417,7 +424,8 @@ export class PlogDatabase extends KeyCalls<number | null> {
     checkOptions("watch", keyOptions, { signal: true });
     this.#backend.closed.throwIfAborted();
     // isOptions tells the two forms apart, and keyOf refuses all that is no key.
-    if (!isOptions(target)) return watchKey(this.#listings, keyOf(target as Bytes), signalOf(keyOptions.signal));
+    if (!isOptions(target))
+      return watchKey(this.#listings, keyOf(target as Bytes), signalOf(keyOptions.signal), "waits");
     const options = { ...keyOptions, ...(target as WatchOptions) };
     checkOptions("watch", options, WATCH_NAMES);
     const [prefix, initial] = [userKey(prefixOf(options.prefix)), flagOf("initial", options.initial)];
@@ -434,6 +442,7 @@ export class PlogDatabase extends KeyCalls<number | null> {
    * (await node.usage({ prefix: "tenant/" })).map(({ prefix, keys }) => [prefix, keys]); // => [["tenant/7/", 1]]
    * ```
    */
+  usage(options?: UsageOptions & ReadOptions): Promise<PrefixUsage[]>;
   async usage(options: UsageOptions = {}): Promise<PrefixUsage[]> {
     checkOptions("usage", options, { prefix: true, delimiter: true });
     const delimiters = options.delimiter === undefined ? DELIMITERS : [prefixOf(options.delimiter)];
@@ -451,6 +460,7 @@ export class PlogDatabase extends KeyCalls<number | null> {
    * for (const { text, remedy } of problems) console.warn(text, remedy);
    * ```
    */
+  status(options?: ReadOptions): Promise<NodeStatus>;
   async status(): Promise<NodeStatus> {
     return this.#ask("status");
   }

@@ -198,6 +198,19 @@ export class KvStore extends RecordStore {
   }
 
   /**
+   * The same as `put`, under the name that a node has. Unlike a node, it takes no condition and returns no version.
+   *
+   * @example
+   * ```js
+   * await store.set("greeting", "hello");
+   * ```
+   */
+  set(key: Bytes, value: Bytes, options?: ExpiryOptions): Promise<void> {
+    expiryOption("set", options); // so that an error names this call
+    return this.put(key, value, options);
+  }
+
+  /**
    * Deletes all records of a key. This works in a full store, and also for an absent key.
    *
    * @example
@@ -596,6 +609,7 @@ refuseSurplusArguments<Omit<KvStore, keyof RecordStore>>(KvStore.prototype, {
   has: 1,
   expiresAt: 1,
   put: 3,
+  set: 3,
   snapshot: 0,
   transaction: 1,
   update: 3,

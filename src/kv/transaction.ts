@@ -150,6 +150,19 @@ export class Transaction extends Reader {
   }
 
   /**
+   * The same as `put`, under the name that a node has.
+   *
+   * @example
+   * ```js
+   * await store.transaction((tx) => tx.set("greeting", "hello"));
+   * ```
+   */
+  set(key: Bytes, value: Bytes, options?: ExpiryOptions): void {
+    expiryOption("set", options); // so that an error names this call
+    this.put(key, value, options);
+  }
+
+  /**
    * Deletes a key, which may be absent.
    *
    * @example
@@ -165,7 +178,7 @@ export class Transaction extends Reader {
   }
 }
 
-refuseSurplusArguments(Transaction.prototype, { ...READER_ARGUMENTS, put: 3, delete: 1 });
+refuseSurplusArguments(Transaction.prototype, { ...READER_ARGUMENTS, put: 3, set: 3, delete: 1 });
 
 type Body<T> = (attempt: Attempt) => T | Promise<T>;
 /** Null: a conflict. */

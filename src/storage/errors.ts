@@ -62,6 +62,19 @@ export class StoreError extends Error {
     super(message, cause === undefined ? undefined : { cause });
     this.code = code;
   }
+
+  /**
+   * True if the call had no effect, and can succeed later. The errors of a node have this property too.
+   *
+   * @example
+   * ```js
+   * await store.close();
+   * await store.get("greeting").catch((error) => error.retryable); // => false
+   * ```
+   */
+  get retryable(): boolean {
+    return this.code === "busy" || this.code === "conflict" || this.code === "restoring";
+  }
 }
 
 /** Why a store could not be opened. The message names the path and the remedy. */

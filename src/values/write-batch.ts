@@ -6,7 +6,7 @@ import { addInt64, isInt64 } from "./int64.ts";
 import type { Key } from "../base/key.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { tokenAt } from "./lock-value.ts";
-import type { FailReason, SetOperation, Step } from "./operation.ts";
+import { type FailReason, NO_EXPIRY, type SetOperation, type Step } from "./operation.ts";
 import { Hash } from "./structures/hash.ts";
 import { List } from "./structures/list.ts";
 import { circumstancesOf, logOf } from "./structures/log.ts";
@@ -22,6 +22,7 @@ import { MemberSet } from "./structures/set.ts";
 import { SortedSet } from "./structures/sorted-set.ts";
 import { MAX_ID } from "./structures/stream-id.ts";
 import { Stream } from "./structures/stream.ts";
+import { PLAIN_BYTES } from "./structures/tree-split.ts";
 import { PAGE_MISS } from "./structures/tree.ts";
 import { toBytes, toByteString } from "./structures/byte-string.ts";
 
@@ -39,6 +40,14 @@ function apply(keyspace: Keyspace, key: Key, step: Step): unknown {
   if (answer.kind !== "write") return null;
   if (answer.refusal !== null) throw new RefusedWrite(answer.refusal);
   return answer.result;
+}
+
+/** Like `Keyspace.setExpiry`. A long string takes the route of PEXPIRE, after which a renewal no longer writes its value (C40). */
+export function renew(keyspace: Keyspace, key: Key, expiryMs: number): void {
+  const isLong = keyspace.kindOf(key) === "string" && (keyspace.parts(key).plain?.length ?? 0) > PLAIN_BYTES;
+  if (isLong && expiryMs !== NO_EXPIRY && expiryMs !== keyspace.expiryOf(key))
+    keyspace.apply(key, { kind: "expire", expiryMs });
+  else keyspace.setExpiry(key, expiryMs);
 }
 
 /** The indexes of `Array.prototype.slice`, for a given size. */
@@ -91,7 +100,8 @@ const WRITES = {
   append: (keyspace, key, [value = ""]) =>
     apply(keyspace, key, { kind: "append", value: toBytes(value), maxBytes: keyspace.maxValueBytes }),
   expire: (keyspace, key, [expiryMs, ttlMs]) =>
-    keyspace.setExpiry(
+    renew(
+      keyspace,
       key,
       ttlMs === undefined
         ? Number(expiryMs)

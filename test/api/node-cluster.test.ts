@@ -214,7 +214,7 @@ it("lists, watches and backs up several groups, also without one node", SLOW, as
   await servers[0]?.close();
   const restored = await open({ node: "n1", nodes: { n1: peers[0] ?? "" }, data: join(directory, "n1") });
   expect(await sorted(restored.keys())).toEqual([...keys, ...others]);
-  expect(await restored.getWithVersion("a0")).toMatchObject({ value: new TextEncoder().encode("new"), expiresAtMs });
+  expect(await restored.getWithVersion("a0")).toMatchObject({ value: Buffer.from("new"), expiresAtMs });
 });
 
 it("backs up a log with its snapshot and request ids, while transactions run", async () => {

@@ -34,7 +34,7 @@ async function useAllTypes(keys: PlogNode | NodeTransaction): Promise<void> {
   expect(scanned.sort()).toEqual(MANY.toSorted());
   await Promise.all([sorted.set("a", 3), sorted.set("b", 1), sorted.increment("c", 2)]);
   expect([await sorted.rank("a"), await sorted.score("c"), await keys.type("z")]).toEqual([2, 2, "zset"]);
-  expect(await sorted.between(2, Infinity, { limit: 1 })).toEqual([{ member: Uint8Array.of(99), score: 2 }]);
+  expect(await sorted.between(2, Infinity, { limit: 1 })).toEqual([{ member: Buffer.of(99), score: 2 }]);
   await expect(sorted.set("a", Number.NaN)).rejects.toThrow(RangeError);
   for (const wrong of [() => keys.get("l"), () => keys.increment("l"), () => keys.hash("l").size()]) {
     await expect(wrong()).rejects.toMatchObject({ code: "WRONG_TYPE" });

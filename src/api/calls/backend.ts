@@ -30,7 +30,7 @@ export type StructureName = "hash" | "list" | "memberSet" | "sortedSet" | "strea
 /** The requests that a transaction can make too. There, a write that has a version as its result returns 0. */
 export interface KeyRequests {
   get(key: Key): Versioned | null;
-  getMany(keys: readonly Key[], withVersions: boolean): (Versioned | Uint8Array | null)[];
+  getMany(keys: readonly Key[], withVersions: boolean): (Versioned | Buffer | null)[];
   /** The pages of one range of a transaction have the same number. */
   range(query: PageQuery, number?: number): RangePage;
   has(key: Key): boolean;

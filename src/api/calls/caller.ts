@@ -1,4 +1,4 @@
-/** What every public call passes: the check of surplus arguments, the naming of its error, and tracing. */
+/** What every public call passes: the check of surplus arguments, the naming of its error, its signal, and tracing. */
 import { tracingChannel } from "node:diagnostics_channel";
 import { types } from "node:util";
 import { packedCopy } from "../../buffers/kept-buffers.ts";
@@ -8,13 +8,16 @@ import { type ArgumentCounts, refuseSurplusArguments, takenArguments } from "../
 import { namedError } from "../errors.ts";
 import { MAX_KEY_BYTES } from "../node/arguments.ts";
 import type { Ask, KeyRequests } from "./backend.ts";
+import { readWithSignal } from "./signals.ts";
 
 /** What the subscribers of `tracingChannel("plogdb")` get for each call. */
 export interface CallTrace {
-  /** Such as "get", "hash.set" or "transaction". */
+  /** Such as "get", "hash.set" or "transaction". "transaction.run" is one run of its function, and "watch" the wait for one state. */
   readonly operation: string;
   /** Undefined: the call has no key, or several. */
   readonly key: Bytes | undefined;
+  /** For a run of a transaction, and for the calls in it: its number, from 1. */
+  readonly run?: number;
 }
 
 /** The program itself, or one run of a transaction. */
@@ -22,6 +25,8 @@ export interface Caller {
   readonly ask: Ask<KeyRequests>;
   /** `run` never throws, but rejects. */
   call<Result>(operation: string, key: Bytes | undefined, run: () => Promise<Result>): Promise<Result>;
+  /** Only a run has it: `call` without a span, for a call that makes another one. */
+  track?: Caller["call"];
   /** See `PrefixWatches.note`. */
   shown(key: Key, version?: number): void;
   /** Throws a PlogError if the run has ended. */
@@ -30,18 +35,33 @@ export interface Caller {
 
 const channel = tracingChannel("plogdb");
 
+export function isTraced(): boolean {
+  return channel.hasSubscribers;
+}
+
+export function traced<Result>(trace: CallTrace, run: () => Promise<Result>): Promise<Result> {
+  return channel.hasSubscribers ? channel.tracePromise(run, trace) : run();
+}
+
 export function tracedCall<Result>(
   operation: string,
   key: Bytes | undefined,
   run: () => Promise<Result>,
+  runNumber?: number,
 ): Promise<Result> {
   const named = (error: unknown): never => {
     throw namedError(error, operation, key);
   };
   if (!channel.hasSubscribers) return run().catch(named);
-  const trace: CallTrace = { operation, key };
+  const trace: CallTrace = runNumber === undefined ? { operation, key } : { operation, key, run: runNumber };
   return channel.tracePromise(() => run().catch(named), trace);
 }
+
+/** The calls whose last argument can have a `signal`, apart from those on structures. */
+const READS: ReadonlySet<string> = new Set([
+  ...["get", "getWithVersion", "getMany", "has", "type", "version", "token", "expiresAt", "usage", "status"],
+  ...["logs.read", "logs.info", "logs.snapshot"],
+]);
 
 type Method = (this: unknown, ...values: unknown[]) => Promise<unknown>;
 
@@ -59,9 +79,12 @@ export function asCalls<T extends object, Inherited = object>(
       continue;
     }
     const operation = group + name;
+    const isRead = READS.has(operation);
     const call = function (this: T, ...values: unknown[]): Promise<unknown> {
+      const run = (given: unknown[]): Promise<unknown> =>
+        withArguments(name, given, count, (taken) => method.apply(this, taken));
       return callerOf(this).call(operation, keyAmong(values), () =>
-        withArguments(name, values, count, (taken) => method.apply(this, taken)),
+        isRead ? readWithSignal(values, run) : run(values),
       );
     };
     Reflect.set(

@@ -5,7 +5,7 @@ import type { Bytes } from "../../callers/bytes.ts";
 /** `decode` throws if the bytes are no such value. */
 export interface Encoding<Value> {
   readonly encode: (value: Value) => Bytes;
-  readonly decode: (bytes: Uint8Array) => Value;
+  readonly decode: (bytes: Buffer) => Value;
 }
 
 const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });

@@ -1,4 +1,5 @@
 /** The calls on keys, which a node, a client and a transaction have alike. Each one makes a request of its caller. */
+import { ownCopy } from "../../buffers/kept-buffers.ts";
 import type { Bytes } from "../../callers/bytes.ts";
 import type { ShownKind as Kind } from "../../values/content.ts";
 import { checkArray, type ExpiresAt, keyOf, type NodeExpiry, type SetOptions } from "../node/arguments.ts";
@@ -8,8 +9,9 @@ import type { NodeList } from "../node/structures/list.ts";
 import type { NodeSet } from "../node/structures/set.ts";
 import type { NodeSortedSet } from "../node/structures/sorted-set.ts";
 import type { NodeStream } from "../node/structures/stream.ts";
-import type { Versioned } from "../node/versioned.ts";
+import { copyOfVersioned, type Versioned } from "../node/versioned.ts";
 import { asCalls, type Caller } from "./caller.ts";
+import type { ReadArgument, ReadOptions } from "./signals.ts";
 import { structureOf } from "./structures.ts";
 
 /**
@@ -35,10 +37,11 @@ export class KeyCalls<Written = number | null | boolean> {
    * @example
    * ```js
    * await node.set("greeting", "hello");
-   * Buffer.from(await node.get("greeting")).toString(); // => "hello"
+   * String(await node.get("greeting")); // => "hello"
    * ```
    */
-  async get(key: Bytes): Promise<Uint8Array | null> {
+  get(key: Bytes, options?: ReadArgument): Promise<Buffer | null>;
+  async get(key: Bytes): Promise<Buffer | null> {
     const inner = keyOf(key);
     const found = await this.#caller.ask("get", inner);
     if (found !== null) this.#caller.shown(inner, found.version);
@@ -54,6 +57,7 @@ export class KeyCalls<Written = number | null | boolean> {
    * const { value, version } = await node.getWithVersion("greeting");
    * ```
    */
+  getWithVersion(key: Bytes, options?: ReadArgument): Promise<Versioned | null>;
   async getWithVersion(key: Bytes): Promise<Versioned | null> {
     const inner = keyOf(key);
     const found = await this.#caller.ask("get", inner);
@@ -70,18 +74,21 @@ export class KeyCalls<Written = number | null | boolean> {
    * await node.getMany(["a", "b"], { versions: true }); // => [await node.getWithVersion("a"), null]
    * ```
    */
-  getMany(keys: readonly Bytes[], options: { readonly versions: true }): Promise<(Versioned | null)[]>;
+  getMany(keys: readonly Bytes[], options: { readonly versions: true } & ReadOptions): Promise<(Versioned | null)[]>;
   /**
    * The values of several strings, as they were at one moment. Null stands for an absent key.
    *
    * @example
    * ```js
    * await node.set("a", "1");
-   * await node.getMany(["a", "b"]); // => [Uint8Array.of(49), null]
+   * await node.getMany(["a", "b"]); // => [Buffer.from("1"), null]
    * ```
    */
-  getMany(keys: readonly Bytes[]): Promise<(Uint8Array | null)[]>;
-  async getMany(keys: readonly Bytes[], options?: VersionsOptions): Promise<(Versioned | Uint8Array | null)[]> {
+  getMany(keys: readonly Bytes[], options?: ReadOptions): Promise<(Buffer | null)[]>;
+  async getMany(
+    keys: readonly Bytes[],
+    options?: VersionsOptions & ReadOptions,
+  ): Promise<(Versioned | Buffer | null)[]> {
     checkArray("keys", keys);
     const inner = Array.from(keys, keyOf);
     const distinct = [...new Set(inner)];
@@ -102,6 +109,7 @@ export class KeyCalls<Written = number | null | boolean> {
    * await node.has("nothing"); // => false
    * ```
    */
+  has(key: Bytes, options?: ReadArgument): Promise<boolean>;
   async has(key: Bytes): Promise<boolean> {
     const inner = keyOf(key);
     const exists = await this.#caller.ask("has", inner);
@@ -117,6 +125,7 @@ export class KeyCalls<Written = number | null | boolean> {
    * await node.type("nothing"); // => null
    * ```
    */
+  type(key: Bytes, options?: ReadArgument): Promise<Kind | null>;
   async type(key: Bytes): Promise<Kind | null> {
     return this.#caller.ask("type", keyOf(key));
   }
@@ -130,6 +139,7 @@ export class KeyCalls<Written = number | null | boolean> {
    * await node.version("jobs"); // => 1
    * ```
    */
+  version(key: Bytes, options?: ReadArgument): Promise<number>;
   async version(key: Bytes): Promise<number> {
     const inner = keyOf(key);
     const version = await this.#caller.ask("version", inner);
@@ -146,6 +156,7 @@ export class KeyCalls<Written = number | null | boolean> {
    * await node.transaction(async (tx) => (await tx.token("lock/report")) === lock.token && tx.set("report", "done")); // => true
    * ```
    */
+  token(key: Bytes, options?: ReadArgument): Promise<number>;
   async token(key: Bytes): Promise<number> {
     return this.#caller.ask("token", keyOf(key));
   }
@@ -160,6 +171,7 @@ export class KeyCalls<Written = number | null | boolean> {
    * const ttlMs = (await node.expiresAt("jobs")) - node.now();
    * ```
    */
+  expiresAt(key: Bytes, options?: ReadArgument): Promise<number | undefined | null>;
   async expiresAt(key: Bytes): Promise<number | undefined | null> {
     return this.#caller.ask("expiresAt", keyOf(key));
   }
@@ -317,9 +329,8 @@ export class KeyCalls<Written = number | null | boolean> {
   }
 }
 
-function copyOf(found: Versioned | Uint8Array | null): Versioned | Uint8Array | null {
-  if (found instanceof Uint8Array) return new Uint8Array(found);
-  return found && { ...found, value: new Uint8Array(found.value) };
+function copyOf(found: Versioned | Buffer | null): Versioned | Buffer | null {
+  return Buffer.isBuffer(found) ? ownCopy(found) : found && copyOfVersioned(found);
 }
 
 export const KEY_CALLS = {

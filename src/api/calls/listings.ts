@@ -1,7 +1,8 @@
 /** The caller's side of listings, ranges and watches: it asks for their pages, and tells its watches what they have shown. */
 import type { RefuseCode } from "../../values/operation.ts";
+import { isDeepStrictEqual } from "node:util";
 import { getHeapStatistics } from "node:v8";
-import type { TimerHandle } from "../../base/clock.ts";
+import type { Clock, TimerHandle } from "../../base/clock.ts";
 import { type Key, rawKey, userKey } from "../../base/key.ts";
 import { PlogError, PROBLEM_CODES } from "../../base/plog-error.ts";
 import type { ListProblem } from "../../executor/lists/list-loads.ts";
@@ -17,6 +18,7 @@ import { type Versioned, versionedOf } from "../node/versioned.ts";
 import type { WatchHost } from "./watch.ts";
 import type { Backend } from "./backend.ts";
 import { tracedCall } from "./caller.ts";
+import { SharedWaits } from "./shared-waits.ts";
 
 /** For how long a new watch can hold listings back. */
 const WATCH_WAIT_MS = 1000;
@@ -25,18 +27,30 @@ const MOST_WATCH_LISTINGS = 256;
 /** For all watches of the thread. */
 const WATCH_MEMORY = { freeBytes: getHeapStatistics().heap_size_limit / 4 };
 
+interface SharedRead {
+  readonly keys: readonly Key[];
+  /** `PrefixWatches.news` at its start. */
+  readonly news: number;
+  readonly answer: Promise<readonly Loaded[]>;
+}
+
 export class Listings implements RangeSource, WatchHost {
   readonly closed: AbortSignal;
+  readonly clock: Clock;
   readonly prefixWatches: PrefixWatches;
+  readonly waits = new SharedWaits((key, version, signal) => this.waitForChange(key, version, signal));
   readonly #backend: Backend;
   /** The spans of the watches that have not begun, and how to wait for each. */
   readonly #starting = new Map<NameSpan, () => Promise<void>>();
   readonly #waitingListings: (() => void)[] = [];
   #listings = 0;
+  /** The latest read of a watch, while others may join it. */
+  #lastRead: SharedRead | null = null;
 
   constructor(backend: Backend) {
     this.#backend = backend;
     this.closed = backend.closed;
+    this.clock = backend.clock;
     this.prefixWatches = new PrefixWatches(backend);
   }
 
@@ -103,7 +117,7 @@ export class Listings implements RangeSource, WatchHost {
       wallMs: () => this.#backend.wallMs(),
       memory: WATCH_MEMORY,
       list: (query, done) => void this.#listForWatch(query).then(done),
-      read: (keys, done) => void this.#readForWatch(keys, false).then(done),
+      read: (keys, done) => void this.#sharedRead(keys).then(done),
       readExpiring: (keys, done) => void this.#readForWatch(keys, true).then(done),
       isOvertaken: () => isOvertaken,
       onBegun,
@@ -113,12 +127,30 @@ export class Listings implements RangeSource, WatchHost {
   async #listForWatch(query: PageQuery): Promise<RangePage | ListProblem> {
     if (++this.#listings > MOST_WATCH_LISTINGS) await new Promise<void>((resume) => this.#waitingListings.push(resume));
     const page = await this.#backend.ask("watch.list", query).catch(problemOf);
+    this.#lastRead = null; // the page may be newer than that read
     this.#listings--;
     this.#waitingListings.shift()?.();
     return page;
   }
 
+  /**
+   * Watches that have got the same reports share one read. A watch joins it only if nothing has happened since it began that could
+   * be the reason for this read, and if the watch cannot have a later state.
+   */
+  #sharedRead(keys: readonly Key[]): Promise<readonly Loaded[]> {
+    const { news } = this.prefixWatches;
+    const last = this.#lastRead;
+    if (last?.news === news && isDeepStrictEqual(last.keys, keys)) return last.answer;
+    const read = { keys, news, answer: this.#readForWatch(keys, false) };
+    this.#lastRead = read;
+    void read.answer.then(() => {
+      if (this.#lastRead === read) this.#lastRead = null;
+    });
+    return read.answer;
+  }
+
   #readForWatch(keys: readonly Key[], mayHaveExpired: boolean): Promise<readonly Loaded[]> {
+    this.#lastRead = null;
     return this.#backend
       .ask("watch.read", keys, mayHaveExpired)
       .catch((error: unknown) => [{ status: "refused", ...problemOf(error) }]);

@@ -26,6 +26,8 @@ interface PrefixWatchesHost {
 type End = (failure?: PlogError) => void;
 
 export class PrefixWatches implements PrefixReceiver {
+  /** Counts all that the watches learn from others. */
+  news = 0;
   readonly #host: PrefixWatchesHost;
   readonly #byPrefix = new PrefixTree<PrefixWatch>();
   readonly #all = new Map<PrefixWatch, { readonly prefix: Key; readonly end: End; readonly unwant: () => void }>();
@@ -63,10 +65,12 @@ export class PrefixWatches implements PrefixReceiver {
   }
 
   onChange(key: Key, version: number): void {
+    this.news++;
     for (const watch of this.#byPrefix.find(key)) watch.onChange(key, version);
   }
 
   onGap(prefix?: Key): void {
+    this.news++;
     if (prefix === undefined) for (const watch of this.#all.keys()) watch.onGap();
     else for (const watch of this.#byPrefix.find(prefix)) if (this.#all.get(watch)?.prefix === prefix) watch.onGap();
   }
@@ -76,6 +80,7 @@ export class PrefixWatches implements PrefixReceiver {
    * string of any version. 0: the key may have any type.
    */
   note(key: Key, version = Infinity): void {
+    this.news++;
     if (this.#all.size > 0) for (const watch of this.#byPrefix.find(key)) watch.onShown(key, version);
   }
 

@@ -13,6 +13,7 @@ import { NodeSortedSet, SORTED_SET_CALLS } from "../node/structures/sorted-set.t
 import { NodeStream, STREAM_CALLS } from "../node/structures/stream.ts";
 import type { StructureName } from "./backend.ts";
 import { type Caller, withArguments } from "./caller.ts";
+import { readWithSignal } from "./signals.ts";
 
 const STRUCTURES = {
   hash: { Type: NodeHash, calls: HASH_CALLS },
@@ -42,12 +43,13 @@ for (const [structure, { Type, calls }] of Object.entries(STRUCTURES)) {
   PROTOTYPES.set(structure, prototype);
   for (const [method, call] of Object.entries<StructureCall>(calls)) {
     const operation = `${structure}.${method}`;
+    const isPlainRead = call.access === "read" && call.mayWait !== true; // the signal of a wait reaches its node
     CALLS.set(operation, { ...call, Type, method });
     Reflect.set(prototype, method, function (this: StandIn, ...values: unknown[]) {
       const { caller, key, name } = this[TARGET];
-      return caller.call(operation, name, () =>
-        withArguments(method, values, call.count, (taken) => caller.ask("structure", key, operation, taken)),
-      );
+      const run = (given: unknown[]): Promise<unknown> =>
+        withArguments(method, given, call.count, (taken) => caller.ask("structure", key, operation, taken));
+      return caller.call(operation, name, () => (isPlainRead ? readWithSignal(values, run) : run(values)));
     });
   }
 }

@@ -10,6 +10,8 @@ import { sourceIn } from "./transaction-range.ts";
 export interface NodeTransactionOptions {
   /** After this time no further run begins, and the transaction rejects with BUSY. Default: 10,000. */
   readonly timeoutMs?: number | undefined;
+  /** Rejects the call with the signal's reason, and nothing is written. A commit that is under way gets its usual outcome instead. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** The argument of {@link PlogDatabase.transaction}. Its calls see its earlier writes, and nobody else does before the commit. */

@@ -11,9 +11,10 @@ import { nextTurn } from "../../services/common/timers.ts";
 import { describeCall, namedError, ownError, shownName } from "../errors.ts";
 import { invalid } from "../node/arguments.ts";
 import { NodeTransaction } from "./transaction.ts";
-import type { Ask, Backend, Committed, KeyRequests } from "./backend.ts";
-import type { Caller } from "./caller.ts";
+import type { Ask, Backend, Committed, KeyRequests, RunBody } from "./backend.ts";
+import { type Caller, isTraced, traced, tracedCall } from "./caller.ts";
 import { keysOf, type RequestName, ruleOf } from "./rules.ts";
+import { throwIfAborted, unlessAborted } from "./signals.ts";
 
 export type Body<Result> = (transaction: NodeTransaction) => Promise<Result> | Result;
 
@@ -42,27 +43,53 @@ export async function runTransaction<Result>(
   backend: Backend,
   body: Body<Result>,
   timeoutMs: number | undefined,
+  signal: AbortSignal | undefined,
 ): Promise<Committed<Result>> {
   const outer = watchedRuns > 0 ? outsideWrites.getStore() : undefined;
   let runs = 0;
   let mistake: PlogError | null = null;
   const runOnce = async (ask: Ask<KeyRequests>): Promise<Result> => {
     if (mistake !== null && runs >= MOST_SPOILED_RUNS) throw mistake;
-    const run = new Run(backend, ask, outer);
-    if (++runs < FIRST_WATCHED_RUN) return run.end(body);
+    const run = new Run(backend, ask, outer, ++runs);
+    const end = (): Promise<Result> =>
+      traced({ operation: "transaction.run", key: undefined, run: runs }, () => run.end(body, signal));
+    if (runs < FIRST_WATCHED_RUN) return end();
     const written = new Set<Key>();
     watchedRuns++;
     try {
-      return await outsideWrites.run(written, () => run.end(body));
+      return await outsideWrites.run(written, end);
     } finally {
       if (--watchedRuns === 0) outsideWrites.disable();
       const key = written.values().find((one) => run.hasUsed(one));
       mistake = key === undefined ? null : selfConflict(key, runs);
     }
   };
-  return backend.transaction(runOnce, timeoutMs).catch((error: unknown) => {
-    throw error instanceof PlogError && error.retryable ? (mistake ?? error) : error;
-  });
+  const begin = (run: RunBody<Result>): Promise<Committed<Result>> =>
+    backend.transaction(run, timeoutMs).catch((error: unknown) => {
+      throw error instanceof PlogError && error.retryable ? (mistake ?? error) : error;
+    });
+  return signal === undefined ? begin(runOnce) : untilCommit(signal, runOnce, begin);
+}
+
+/** An abort rejects at once, unless the last run has returned and may be committing. No run returns after an abort. */
+function untilCommit<Result>(
+  signal: AbortSignal,
+  runOnce: (ask: Ask<KeyRequests>) => Promise<Result>,
+  begin: (run: RunBody<Result>) => Promise<Committed<Result>>,
+): Promise<Committed<Result>> {
+  let mayCommit = false;
+  const run: RunBody<Result> = async (ask) => {
+    mayCommit = false;
+    const result = await runOnce(ask);
+    throwIfAborted(signal);
+    mayCommit = true;
+    return result;
+  };
+  return unlessAborted(
+    signal,
+    () => begin(run),
+    () => !mayCommit,
+  );
 }
 
 /** A repetition would apply the writes outside of the transaction again. */
@@ -153,6 +180,7 @@ class Run implements Caller, CallEnds {
   readonly #backend: Backend;
   readonly #ask: Ask<KeyRequests>;
   readonly #outer: Set<Key> | undefined;
+  readonly #number: number;
   /** Only a watched run fills these two. */
   readonly #keys = new Set<Key>();
   readonly #spans: NameSpan[] = [];
@@ -162,7 +190,8 @@ class Run implements Caller, CallEnds {
   readonly #failures: Failure[] = [];
   #state: "running" | "returned" | "over" = "running";
 
-  constructor(backend: Backend, ask: Ask<KeyRequests>, outer: Set<Key> | undefined) {
+  constructor(backend: Backend, ask: Ask<KeyRequests>, outer: Set<Key> | undefined, number: number) {
+    this.#number = number;
     this.#backend = backend;
     this.#ask = ask;
     this.#outer = outer;
@@ -181,6 +210,10 @@ class Run implements Caller, CallEnds {
   };
 
   call<Result>(operation: string, key: Bytes | undefined, run: () => Promise<Result>): Promise<Result> {
+    return this.track(operation, key, isTraced() ? () => tracedCall(operation, key, run, this.#number) : run);
+  }
+
+  track<Result>(operation: string, key: Bytes | undefined, run: () => Promise<Result>): Promise<Result> {
     const named = (error: unknown): unknown => namedError(error, operation, key);
     if (this.#state === "over")
       return run().catch((error: unknown) => {
@@ -210,9 +243,10 @@ class Run implements Caller, CallEnds {
     // The commit reports the keys of the run that counts.
   }
 
-  async end<Result>(body: Body<Result>): Promise<Result> {
+  async end<Result>(body: Body<Result>, signal: AbortSignal | undefined): Promise<Result> {
     try {
-      const result = await body(new NodeTransaction(this));
+      const begin = (): Promise<Result> | Result => body(new NodeTransaction(this));
+      const result = await (signal === undefined ? begin() : unlessAborted(signal, () => Promise.try(begin)));
       this.#state = "returned";
       // Calls that the function has not awaited belong to the transaction too, and so do those that follow from them.
       while (this.#pending > 0) {

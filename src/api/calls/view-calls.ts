@@ -16,6 +16,7 @@ import type { NodeSortedSet } from "../node/structures/sorted-set.ts";
 import type { NodeStream } from "../node/structures/stream.ts";
 import type { Versioned } from "../node/versioned.ts";
 import { asCalls, type Caller } from "./caller.ts";
+import type { ReadArgument, ReadOptions } from "./signals.ts";
 import { KEY_CALLS, KeyCalls } from "./key-calls.ts";
 import { sourceIn } from "./transaction-range.ts";
 
@@ -38,7 +39,7 @@ export class ViewNames<Value> {
     throw new TypeError(`a key of a view is text, not ${typeof key}`);
   }
 
-  nameOf(bytes: Uint8Array): string {
+  nameOf(bytes: Buffer): string {
     try {
       return TEXT.decode(bytes).slice(this.prefix.length);
     } catch (error) {
@@ -52,7 +53,7 @@ export class ViewNames<Value> {
     }
   }
 
-  decode(key: string, bytes: Uint8Array): Value {
+  decode(key: string, bytes: Buffer): Value {
     try {
       return this.#encoding.decode(bytes);
     } catch (error) {
@@ -63,7 +64,7 @@ export class ViewNames<Value> {
 
   range(source: RangeSource, options: NodeRangeOptions): NodeRange<unknown> {
     const inContext = callersContext();
-    const show = (bytes: Uint8Array, found: Versioned | undefined): unknown => {
+    const show = (bytes: Buffer, found: Versioned | undefined): unknown => {
       const key = this.nameOf(bytes);
       return { key, ...found, value: found && inContext(() => this.decode(key, found.value)) };
     };
@@ -105,7 +106,8 @@ export class ViewCalls<Value, Written> {
 
   /** Its calls count for the transaction, also if they fail before they reach it. Its methods need no `this`. @internal */
   static within<Value>(tx: KeyCalls<boolean>, names: ViewNames<Value>): ViewTransaction<Value> {
-    const view = new ViewCalls(tx, names, KeyCalls.callerOf(tx));
+    const caller = KeyCalls.callerOf(tx);
+    const view = new ViewCalls(tx, names, { call: caller.track?.bind(caller) ?? caller.call.bind(caller) });
     for (const name of Object.keys(KEY_CALLS))
       Reflect.set(view, name, (Reflect.get(view, name) as () => unknown).bind(view)); // these are its methods
     const range = (...values: unknown[]): NodeRange<unknown> => {
@@ -127,6 +129,7 @@ export class ViewCalls<Value, Written> {
    * await users.get("7"); // => null
    * ```
    */
+  get(key: string, options?: ReadArgument): Promise<Value | null>;
   async get(key: string): Promise<Value | null> {
     return (await this.getWithVersion(key))?.value ?? null;
   }
@@ -140,6 +143,7 @@ export class ViewCalls<Value, Written> {
    * await users.getWithVersion("7"); // => null
    * ```
    */
+  getWithVersion(key: string, options?: ReadArgument): Promise<Versioned<Value> | null>;
   async getWithVersion(key: string): Promise<Versioned<Value> | null> {
     const found = await this.#keys.getWithVersion(this.#names.whole(key));
     return found && { ...found, value: this.#names.decode(key, found.value) };
@@ -154,7 +158,10 @@ export class ViewCalls<Value, Written> {
    * await users.getMany(["7"], { versions: true }); // => [null]
    * ```
    */
-  getMany(keys: readonly string[], options: { readonly versions: true }): Promise<(Versioned<Value> | null)[]>;
+  getMany(
+    keys: readonly string[],
+    options: { readonly versions: true } & ReadOptions,
+  ): Promise<(Versioned<Value> | null)[]>;
   /**
    * The values of several keys at one moment.
    *
@@ -164,12 +171,15 @@ export class ViewCalls<Value, Written> {
    * await users.getMany(["7", "8"]); // => [null, null]
    * ```
    */
-  getMany(keys: readonly string[]): Promise<(Value | null)[]>;
-  async getMany(keys: readonly string[], options?: VersionsOptions): Promise<(Versioned<Value> | Value | null)[]> {
+  getMany(keys: readonly string[], options?: ReadOptions): Promise<(Value | null)[]>;
+  async getMany(
+    keys: readonly string[],
+    options?: VersionsOptions & ReadOptions,
+  ): Promise<(Versioned<Value> | Value | null)[]> {
     checkArray("keys", keys);
     const names = [...keys];
     const wholes = names.map((key) => this.#names.whole(key));
-    const decode = (at: number, bytes: Uint8Array): Value => this.#names.decode(names[at] ?? "", bytes);
+    const decode = (at: number, bytes: Buffer): Value => this.#names.decode(names[at] ?? "", bytes);
     if (!wantsVersions("getMany", options))
       return (await this.#keys.getMany(wholes)).map((bytes, at) => bytes && decode(at, bytes));
     const found = await this.#keys.getMany(wholes, { versions: true });
@@ -185,6 +195,7 @@ export class ViewCalls<Value, Written> {
    * await users.has("7"); // => false
    * ```
    */
+  has(key: string, options?: ReadArgument): Promise<boolean>;
   async has(key: string): Promise<boolean> {
     return this.#keys.has(this.#names.whole(key));
   }
@@ -237,6 +248,7 @@ export class ViewCalls<Value, Written> {
    * await users.type("7"); // => null
    * ```
    */
+  type(key: string, options?: ReadArgument): Promise<Kind | null>;
   async type(key: string): Promise<Kind | null> {
     return this.#keys.type(this.#names.whole(key));
   }
@@ -250,6 +262,7 @@ export class ViewCalls<Value, Written> {
    * await users.version("7"); // => 0
    * ```
    */
+  version(key: string, options?: ReadArgument): Promise<number>;
   async version(key: string): Promise<number> {
     return this.#keys.version(this.#names.whole(key));
   }
@@ -263,6 +276,7 @@ export class ViewCalls<Value, Written> {
    * await users.token("7/lock"); // => 0
    * ```
    */
+  token(key: string, options?: ReadArgument): Promise<number>;
   async token(key: string): Promise<number> {
     return this.#keys.token(this.#names.whole(key));
   }
@@ -276,6 +290,7 @@ export class ViewCalls<Value, Written> {
    * await users.expiresAt("7"); // => null
    * ```
    */
+  expiresAt(key: string, options?: ReadArgument): Promise<number | undefined | null>;
   async expiresAt(key: string): Promise<number | undefined | null> {
     return this.#keys.expiresAt(this.#names.whole(key));
   }

@@ -1,4 +1,5 @@
 /** Watches of one key or of a prefix. Each delivers results of strong reads, and reads only when its caller asks. */
+import type { Clock } from "../../base/clock.ts";
 import type { Key } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import type { Bytes } from "../../callers/bytes.ts";
@@ -7,7 +8,9 @@ import type { PrefixWatches } from "./prefix-watches.ts";
 import type { ListProblem } from "../../executor/lists/list-loads.ts";
 import { PrefixWatch, type PrefixWatchHost } from "../../services/keys/prefix-watch.ts";
 import type { KeyVersion } from "../../services/keys/ranges.ts";
-import { problemError } from "../errors.ts";
+import { problemError, shownName } from "../errors.ts";
+import { traced } from "./caller.ts";
+import type { SharedWaits } from "./shared-waits.ts";
 
 export interface WatchOptions {
   /** Only keys that begin with these bytes. Default: all keys. */
@@ -21,7 +24,7 @@ export interface WatchOptions {
 export const WATCH_NAMES = { prefix: true, initial: true, signal: true } as const;
 
 /** A key, as a strong read has found it. */
-export interface KeyState<Name = Uint8Array, Value = Uint8Array> {
+export interface KeyState<Name = Buffer, Value = Buffer> {
   readonly key: Name;
   /** Null: the key is absent. */
   readonly value: Value | null;
@@ -60,13 +63,16 @@ type Found = Omit<KeyState, "key"> | null;
 export interface WatchHost {
   /** Aborted when the node is closed. */
   readonly closed: AbortSignal;
+  readonly clock: Clock;
   partsOf(prefix: Key): Omit<PrefixWatchHost, "onReady" | "onFailed">;
   readonly prefixWatches: PrefixWatches;
   complete(found: KeyVersion): Promise<Found> | Found;
   read(key: Key): Promise<Found>;
-  waitForChange(key: Key, version: number, signal: AbortSignal): Promise<Found>;
+  readonly waits: SharedWaits;
 }
 
+/** The pause before the watch of a key asks again in an outage. */
+const RETRY_MS = 250;
 const ABSENT = { value: null, version: 0, expiresAtMs: undefined } as const;
 
 function stateOf(key: Key, found: Found): KeyState {
@@ -87,7 +93,7 @@ export function abortedBy(...signals: readonly (AbortSignal | undefined)[]): Abo
 }
 
 /** `next` must settle soon after `ended` is aborted. */
-function watchOf(ended: AbortController, next: () => Promise<KeyState>): Watch {
+function watchOf(watched: Key, ended: AbortController, next: () => Promise<KeyState>): Watch {
   const close = (): void => ended.abort();
   const isOpen = (): boolean => !ended.signal.aborted;
   async function* generate(): AsyncGenerator<KeyState, undefined> {
@@ -103,9 +109,10 @@ function watchOf(ended: AbortController, next: () => Promise<KeyState>): Watch {
     }
   }
   const states = generate();
+  const key = shownName(watched);
   const watch: Watch = {
     [Symbol.asyncIterator]: () => watch,
-    next: () => states.next(),
+    next: () => traced({ operation: "watch", key }, () => states.next()),
     return: () => {
       close(); // the generator alone would first wait for the next change
       return states.return(undefined);
@@ -137,18 +144,21 @@ export function mapWatch<State>(inner: Watch, show: (state: KeyState) => State |
   return watch;
 }
 
-export function watchKey(host: WatchHost, key: Key, signal: AbortSignal | undefined): Watch {
+export function watchKey(
+  host: WatchHost,
+  key: Key,
+  signal: AbortSignal | undefined,
+  inOutage: "waits" | "rejects",
+): Watch {
+  const next = inOutage === "waits" ? nextDespiteOutages : nextOf;
   const ended = new AbortController();
   let version: number | null = null;
-  return watchOf(ended, async () => {
+  return watchOf(key, ended, async () => {
     // Only a waiting watch is known to the node, so a forgotten one is garbage. Closing the node ends all waits.
     const step = abortedBy(ended.signal, signal);
     try {
       step.signal.throwIfAborted();
-      const state = stateOf(
-        key,
-        await (version === null ? host.read(key) : host.waitForChange(key, version, step.signal)),
-      );
+      const state = stateOf(key, await next(host, key, version, step.signal));
       ({ version } = state);
       return state;
     } finally {
@@ -156,6 +166,49 @@ export function watchKey(host: WatchHost, key: Key, signal: AbortSignal | undefi
       step.abort();
     }
   });
+}
+
+/** The present state, or with a version the next one. */
+function nextOf(host: WatchHost, key: Key, version: number | null, signal: AbortSignal): Promise<Found> {
+  return version === null ? host.read(key) : host.waits.wait(key, version, signal);
+}
+
+/** After a refusal it reads the key until that succeeds. If waits are BUSY although reads are not, their limit is reached. */
+async function nextDespiteOutages(
+  host: WatchHost,
+  key: Key,
+  version: number | null,
+  signal: AbortSignal,
+): Promise<Found> {
+  let reads = version === null;
+  let wasBusy = false;
+  for (;;) {
+    try {
+      const found = await nextOf(host, key, reads ? null : version, signal);
+      if ((found?.version ?? 0) !== version) return found;
+      reads = false;
+    } catch (error) {
+      if (!(error instanceof PlogError) || !error.retryable) throw error;
+      const isBusy: boolean = error.code === "BUSY" && !reads;
+      if (isBusy && wasBusy) throw error;
+      wasBusy = isBusy;
+      reads = true;
+      await pause(host, signal);
+    }
+    signal.throwIfAborted();
+  }
+}
+
+function pause({ clock, closed }: WatchHost, signal: AbortSignal): Promise<void> {
+  const ended = abortedBy(closed, signal);
+  if (ended.signal.aborted) return Promise.resolve();
+  const timer = clock.after(RETRY_MS, () => ended.abort());
+  return new Promise((resolve) =>
+    ended.signal.addEventListener("abort", () => {
+      timer.cancel();
+      resolve();
+    }),
+  );
 }
 
 /** Ends watches that their callers have dropped. A caller that waits for a change keeps its watch alive. */
@@ -171,7 +224,7 @@ export function watchPrefix(
   const states = new PrefixStates(host, prefix, { initial }, ended);
   const next = (): Promise<KeyState> => states.next();
   forgotten.register(next, ended);
-  return Object.assign(watchOf(ended, next), { ready: states.ready });
+  return Object.assign(watchOf(prefix, ended, next), { ready: states.ready });
 }
 
 /** A PrefixWatch with promises. It ends while its node learns of no changes. */

@@ -2,7 +2,7 @@
  * The arguments and results of requests as bytes: a tag, and then the content. An argument keeps as much of its type as the
  * checks of a node look at, so a client gets the same errors as a node's own program. The tags are part of the wire format.
  */
-import { ownCopy, packedBuffer } from "../../buffers/kept-buffers.ts";
+import { packedBuffer } from "../../buffers/kept-buffers.ts";
 import { shortText } from "../../base/cursor.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import { isOptions } from "../../config/known-options.ts";
@@ -38,12 +38,15 @@ export class Encoder {
   #at: number;
   #itemsLeft: number;
   readonly #mostBytes: number;
+  /** A reply has only plain bytes, of which each client makes the type of its own release. */
+  readonly #bufferTag: number;
 
   /** The first `headBytes` are left to the caller. */
   constructor(headBytes: number, kind: "request" | "reply") {
     this.#at = headBytes;
     this.#itemsLeft = kind === "request" ? MOST_ITEMS : Infinity;
     this.#mostBytes = kind === "request" ? MOST_REQUEST_BYTES : Infinity;
+    this.#bufferTag = kind === "request" ? BUFFER : BYTES;
   }
 
   /** Throws a PlogError (TOO_LARGE), and what getters and iterators throw. */
@@ -70,7 +73,7 @@ export class Encoder {
 
   #object(value: object, depth: number): void {
     this.#spend(MORE_ITEMS.object);
-    if (value instanceof Uint8Array) this.#bytes(Buffer.isBuffer(value) ? BUFFER : BYTES, value);
+    if (value instanceof Uint8Array) this.#bytes(Buffer.isBuffer(value) ? this.#bufferTag : BYTES, value);
     else if (depth > MOST_DEPTH) this.#tag(OTHER);
     else if (Array.isArray(value)) this.#items(ARRAY, value, depth);
     else if (Object.getPrototypeOf(value) === Object.prototype && !(Symbol.iterator in value) && !isSignal(value))
@@ -190,11 +193,13 @@ export class Decoder {
   /** It aborts the signal among the values. */
   abort: AbortController | undefined;
   readonly #bytes: Buffer;
+  readonly #isReply: boolean;
   #at: number;
   #itemsLeft: number;
 
   constructor(bytes: Buffer, headBytes: number, kind: "request" | "reply") {
     this.#bytes = bytes;
+    this.#isReply = kind === "reply";
     this.#at = headBytes;
     this.#itemsLeft = kind === "request" ? MOST_ITEMS : Infinity;
   }
@@ -230,9 +235,8 @@ export class Decoder {
       case UTF16:
         return bytes.toString("utf16le", this.#take(this.#count()), this.#at);
       case BYTES:
-        return this.#copy();
       case BUFFER:
-        return ownCopy(bytes.subarray(this.#take(this.#count()), this.#at));
+        return this.#copy(tag);
       case ARRAY:
         return this.#items(depth);
       case ITERABLE:
@@ -262,12 +266,12 @@ export class Decoder {
     return shortText(this.#bytes, from, this.#at) ?? this.#bytes.toString("latin1", from, this.#at);
   }
 
-  #copy(): Uint8Array {
+  #copy(tag: number): Uint8Array {
     const [bytes, length] = [this.#bytes, this.#count()];
     const from = this.#take(length);
-    if (length > LOOP_BYTES) return new Uint8Array(bytes.subarray(from, this.#at));
-    const copy = new Uint8Array(length);
-    for (let at = 0; at < length; at++) copy[at] = bytes[from + at] ?? 0;
+    const copy = this.#isReply || tag === BUFFER ? Buffer.allocUnsafeSlow(length) : new Uint8Array(length);
+    if (length > LOOP_BYTES) copy.set(bytes.subarray(from, this.#at));
+    else for (let at = 0; at < length; at++) copy[at] = bytes[from + at] ?? 0;
     return copy;
   }
 

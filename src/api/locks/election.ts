@@ -70,8 +70,8 @@ export class NodeElection {
   }
 
   /**
-   * Yields the present leader or null, and then each change. Like the watch of a key, it can skip states, and rejects
-   * while the node has no majority.
+   * Yields the present leader or null, and then each change. It can skip states. It rejects while the node has no majority,
+   * because the last leader may then be none any more.
    *
    * @example
    * ```js
@@ -84,7 +84,7 @@ export class NodeElection {
     checkOptions("observe", options, { signal: true });
     this.#watches.closed.throwIfAborted();
     let shownToken = -1;
-    return mapWatch(watchKey(this.#watches, this.#key, signalOf(options.signal)), ({ value }) => {
+    return mapWatch(watchKey(this.#watches, this.#key, signalOf(options.signal), "rejects"), ({ value }) => {
       const leader = leaderIn(value);
       const isRenewal = (leader?.token ?? 0) === shownToken;
       shownToken = leader?.token ?? 0;

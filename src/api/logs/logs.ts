@@ -3,6 +3,7 @@ import { PlogError } from "../../base/plog-error.ts";
 import type { LogPage } from "../../executor/logs/log-calls.ts";
 import type { Bytes } from "../../callers/bytes.ts";
 import { asCalls, tracedCall } from "../calls/caller.ts";
+import type { ReadArgument, ReadOptions } from "../calls/signals.ts";
 import { checkOptions, flagOf, signalOf } from "../node/arguments.ts";
 import {
   APPEND_NAMES,
@@ -68,6 +69,7 @@ export class Logs {
    * (await node.logs.read("words", { reverse: true, limit: 2 })).map(({ index }) => index); // => [3, 2]
    * ```
    */
+  read(entity: string, options?: ReadLogOptions & ReadOptions): Promise<LogEntry[]>;
   async read(entity: string, options: ReadLogOptions = {}): Promise<LogEntry[]> {
     checkOptions("read", options, { from: true, limit: true, reverse: true });
     const limit = wholeOf("limit", options.limit ?? 1000, 0);
@@ -113,6 +115,7 @@ export class Logs {
    * (await node.logs.info("words")).last; // => 1
    * ```
    */
+  info(entity: string, options?: ReadArgument): Promise<LogInfo | null>;
   async info(entity: string): Promise<LogInfo | null> {
     const { logId, first, last, checkpoint } = await this.#page(entity, 1, 0);
     return last === 0 ? null : { logId, first, last, checkpoint };
@@ -147,6 +150,7 @@ export class Logs {
    * await node.logs.snapshot("account:ann"); // => { index: 1, value: Buffer.from("10") }
    * ```
    */
+  snapshot(entity: string, options?: ReadArgument): Promise<LogEntry | null>;
   async snapshot(entity: string): Promise<LogEntry | null> {
     const found = await this.#host.ask("logs.snapshot", keyOf(entity));
     return found === null ? null : { index: found.index, value: bufferOf(found.bytes) };

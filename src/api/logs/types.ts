@@ -29,7 +29,7 @@ export interface LogInfo {
 
 export interface LogEntry {
   readonly index: number;
-  readonly value: Uint8Array;
+  readonly value: Buffer;
 }
 
 export interface ReadLogOptions {
@@ -71,11 +71,11 @@ export interface StateMachineOptions {
   /** The last index that the database has applied; 0 = none. With `logId`, a log that was created again is noticed. */
   readonly appliedIndex: (entity: string) => AppliedIndex | Promise<AppliedIndex>;
   /** Applies the entry and stores `index`, both in one transaction. It must have the same effect on every follower. */
-  readonly apply: (entity: string, index: number, entry: Uint8Array, logId: number) => unknown;
+  readonly apply: (entity: string, index: number, entry: Buffer, logId: number) => unknown;
   /** The entity's present state, at most 256 MiB. Without it, this follower makes no checkpoints. */
   readonly snapshot?: ((entity: string) => Bytes | Promise<Bytes>) | undefined;
   /** Replaces the entity's state and stores `index`, both in one transaction. */
-  readonly restore?: ((entity: string, index: number, snapshot: Uint8Array, logId: number) => unknown) | undefined;
+  readonly restore?: ((entity: string, index: number, snapshot: Buffer, logId: number) => unknown) | undefined;
   /** Gets errors that waiting does not cure. The log is tried again later. Default: a warning of the process. */
   readonly onError?: ((error: unknown, entity: string) => void) | undefined;
   /** The least number of entries between two checkpoints. Default: 10,000. */

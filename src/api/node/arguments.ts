@@ -69,6 +69,7 @@ export function newExpiryOf(when: ExpiresAt): Expiry {
 }
 
 function timeOf(atMs: number): number {
+  if (atMs === Infinity) return NO_EXPIRY; // as a store reports it
   if (!Number.isSafeInteger(atMs)) throw invalid("a time is a whole number of milliseconds since 1970");
   const mistake = whyTooEarly(atMs);
   if (mistake !== null) throw invalid(mistake);

@@ -1,6 +1,7 @@
 /** Answers to the requests on keys, as steps on one key. A transaction uses all of them, and a node those that have no faster way. */
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
+import { ownCopy } from "../../buffers/kept-buffers.ts";
 import { refuseUnknownOptions } from "../../config/known-options.ts";
 import type { Bytes } from "../../callers/bytes.ts";
 import { EXPIRY_NAMES } from "../../kv/expiry.ts";
@@ -103,11 +104,11 @@ export class DraftAnswers implements Answers<KeyRequests> {
   get(key: Key): Promise<Versioned | null> {
     return this.#drafts.run(key, "read", (keyspace) => {
       const [value, expiresAtMs] = [keyspace.string(key), expiresAtOf(keyspace.expiryOf(key))];
-      return value && { value: new Uint8Array(value), version: this.#drafts.versionBefore(key), expiresAtMs };
+      return value && { value: ownCopy(value), version: this.#drafts.versionBefore(key), expiresAtMs };
     });
   }
 
-  async getMany(keys: readonly Key[], withVersions: boolean): Promise<(Versioned | Uint8Array | null)[]> {
+  async getMany(keys: readonly Key[], withVersions: boolean): Promise<(Versioned | Buffer | null)[]> {
     const all = await Promise.all(keys.map((key) => this.get(key)));
     return withVersions ? all : all.map((found) => found?.value ?? null);
   }

@@ -13,6 +13,7 @@ import { type KeyState, shownKind } from "../../values/content.ts";
 import type { Keyspace } from "../../values/keyspace.ts";
 import { decodePage, type Page, PAGE_MISS } from "../../values/structures/tree.ts";
 import { PLAIN_BYTES } from "../../values/structures/tree-split.ts";
+import { renew } from "../../values/write-batch.ts";
 import { thrownError } from "../errors.ts";
 import type { ExecutorCalls } from "./calls.ts";
 import type { Step } from "./structures/common.ts";
@@ -91,7 +92,7 @@ export class KeyDraft {
       keyspace.endCommand();
     }
     const lateMs = Math.max(0, keyspace.nowMs - (this.#durationSinceMs ?? Infinity));
-    if (this.isChanged) keyspace.setExpiry(this.key, Math.min(Number.MAX_SAFE_INTEGER, this.#expiryMs + lateMs));
+    if (this.isChanged) renew(keyspace, this.key, Math.min(Number.MAX_SAFE_INTEGER, this.#expiryMs + lateMs));
   }
 
   async #step<Result>(timed: Step<Keyspace, Result>): Promise<Result> {
@@ -140,7 +141,10 @@ export class KeyDraft {
     this.#setsString = kind === "string";
     this.#expiryMs = workspace.expiryOf(key);
     this.isPlain = false;
-    if (kind === null || (kind === "string" && workspace.parts(key).plain !== null)) {
+    const plain = kind === "string" ? workspace.parts(key).plain : null;
+    // A long value that has only got another expiry time is not written again.
+    if (plain !== null && plain.length > PLAIN_BYTES && plain === this.base?.content?.value) this.#changes = [];
+    else if (kind === null || plain !== null) {
       const value = workspace.string(key);
       this.isPlain = (value?.length ?? 0) <= PLAIN_BYTES && (this.base?.content?.kind ?? "string") === "string";
       this.#changes = [

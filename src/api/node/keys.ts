@@ -4,8 +4,9 @@ import { clientBytes, type Key } from "../../base/key.ts";
 import { type KeyPage, RANKS } from "../../values/key-lists.ts";
 import type { Bytes } from "../../callers/bytes.ts";
 import { listingOf } from "../../callers/listing.ts";
+import type { ReadOptions } from "../calls/signals.ts";
 
-export interface KeysOptions {
+export interface KeysOptions extends ReadOptions {
   /** Only keys that begin with these bytes. Default: all keys. */
   readonly prefix?: Bytes | undefined;
   /** Most keys. Default: all. */
@@ -13,7 +14,7 @@ export interface KeysOptions {
 }
 
 /** The keys of a listing. It need not be finished or closed. */
-export interface KeyList extends AsyncIterableIterator<Uint8Array> {
+export interface KeyList extends AsyncIterableIterator<Buffer> {
   /**
    * All remaining keys.
    *
@@ -22,13 +23,13 @@ export interface KeyList extends AsyncIterableIterator<Uint8Array> {
    * const some = await node.keys({ prefix: "user:", limit: 100 }).toArray();
    * ```
    */
-  toArray(): Promise<Uint8Array[]>;
+  toArray(): Promise<Buffer[]>;
 }
 
 /** Reads the pages of one listing. The first cursor is 0. Rejects with a PlogError. */
 export type Pages = (cursor: number) => Promise<KeyPage>;
 
-export function nameOf(key: Key): Uint8Array {
+export function nameOf(key: Key): Buffer {
   return ownBytesOf(clientBytes(key));
 }
 
@@ -37,7 +38,7 @@ export function keyList(pages: Pages, limit: number, checkOpen: () => void): Key
   return listingOf(keysOf(pages, limit, checkOpen));
 }
 
-async function* keysOf(pages: Pages, limit: number, checkOpen: () => void): AsyncGenerator<Uint8Array> {
+async function* keysOf(pages: Pages, limit: number, checkOpen: () => void): AsyncGenerator<Buffer> {
   for (let [cursor, left] = [0, limit]; left > 0;) {
     const { keys, next } = await pages(cursor);
     for (const key of keys.slice(0, left)) {

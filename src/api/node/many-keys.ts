@@ -2,6 +2,7 @@
 import { clientBytes, type Key, rawKey } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import { runTask, type Task } from "../../base/task.ts";
+import { ownCopy } from "../../buffers/kept-buffers.ts";
 import type { ListProblem } from "../../executor/lists/list-loads.ts";
 import type { Found, Loaded } from "../../executor/transactions/commits.ts";
 import { ALL_SLOTS, type NameSpan } from "../../replica/group-names.ts";
@@ -40,14 +41,14 @@ export class ManyKeys {
   }
 
   /** The strings of the keys, at one moment. */
-  async values(keys: readonly Key[], withVersions: boolean): Promise<(Versioned | Uint8Array | null)[]> {
+  async values(keys: readonly Key[], withVersions: boolean): Promise<(Versioned | Buffer | null)[]> {
     const read = withVersions ? versionedIn : (all: Keyspace, key: Key) => all.string(key);
     const show = (one: Found): Versioned | Uint8Array => (withVersions ? versionedOf(one, one.version) : one.value);
     const found = await this.#calls.read(
       { keys, access: "read", run: (all) => keys.map((key) => read(all, key)) },
       (all) => all.map((one) => (one.found ? show(one) : null)),
     );
-    return found.map((one) => (one instanceof Uint8Array ? new Uint8Array(one) : one));
+    return found.map((one) => (one instanceof Uint8Array ? ownCopy(one) : one));
   }
 
   /** A page of a listing without an order. */

@@ -4,17 +4,19 @@ import { queryOf, RANGE_NAMES, type RangeOptions } from "../../kv/range.ts";
 import { type NameSpan, restOf } from "../../replica/group-names.ts";
 import { MOST_NAMES } from "../../services/keys/questions.ts";
 import { type KeyVersion, type PageQuery, type RangePage, spanOfPrefix } from "../../services/keys/ranges.ts";
+import { type ReadOptions, throwIfAborted, unlessAborted } from "../calls/signals.ts";
+import { signalOf } from "./arguments.ts";
 import { cursorOf, spanFrom } from "./cursor.ts";
 import { nameOf } from "./keys.ts";
 import type { Versioned } from "./versioned.ts";
 
-export interface NodeRangeOptions extends RangeOptions {
+export interface NodeRangeOptions extends RangeOptions, ReadOptions {
   /** Continues an earlier range with the same bounds and direction. Null is the same as none. */
   readonly cursor?: string | null | undefined;
 }
 
 /** What a range with these options yields. */
-export type NodeEntry<Options = unknown, Name = Uint8Array, Value = Uint8Array> = Options extends {
+export type NodeEntry<Options = unknown, Name = Buffer, Value = Buffer> = Options extends {
   readonly values: false;
 }
   ? { readonly key: Name; readonly value: undefined }
@@ -47,10 +49,10 @@ export interface RangeSource {
 
 /** Without a limit, the first page is small, because many callers want only the first entries. */
 const FIRST_PAGE_KEYS = 32;
-const NAMES = { ...RANGE_NAMES, cursor: true } as const;
+const NAMES = { ...RANGE_NAMES, cursor: true, signal: true } as const;
 
 /** Makes an entry. It gets no value if none is wanted. */
-type Show<Entry> = (key: Uint8Array, found: Versioned | undefined) => Entry;
+type Show<Entry> = (key: Buffer, found: Versioned | undefined) => Entry;
 type Step<Entry> = IteratorResult<Entry, undefined>;
 
 /** All keys and bounds are those behind `start`. */
@@ -63,7 +65,30 @@ export function rangeOf<Entry>(
   const { span, limit, values } = queryOf("range", options, NAMES);
   const high = span.high === null ? spanOfPrefix(start).high : start + span.high;
   const rest = spanFrom({ low: start + span.low, high, reverse: span.reverse }, options.cursor);
-  return new PagedRange(source, show, unlessEmpty(rest), limit, values);
+  const signal = signalOf(options.signal);
+  return new PagedRange(
+    signal === undefined ? source : withSignal(source, signal),
+    show,
+    unlessEmpty(rest),
+    limit,
+    values,
+  );
+}
+
+function withSignal(source: RangeSource, signal: AbortSignal): RangeSource {
+  const checkOpen = (): void => {
+    source.closed.throwIfAborted();
+    throwIfAborted(signal);
+  };
+  return {
+    ...source,
+    closed: { throwIfAborted: checkOpen },
+    page: (query) => unlessAborted(signal, () => source.page(query)),
+    complete: (found) => {
+      const value = source.complete(found);
+      return value instanceof Promise ? unlessAborted(signal, () => value) : value;
+    },
+  };
 }
 
 /** It behaves like an async generator, but an entry of a page that has arrived costs only one promise. */
@@ -216,7 +241,7 @@ class PagedRange<Entry> implements NodeRange<Entry> {
 }
 
 /** An entry of a node or a client. */
-export function entryOf(key: Uint8Array, found: Versioned | undefined): NodeEntry | NodeEntry<{ values: false }> {
+export function entryOf(key: Buffer, found: Versioned | undefined): NodeEntry | NodeEntry<{ values: false }> {
   if (found === undefined) return { key, value: undefined };
   return { key, value: found.value, version: found.version, expiresAtMs: found.expiresAtMs };
 }

@@ -20,9 +20,9 @@ import { writeOutcomeOf } from "../../values/steps.ts";
 import { closedError, failureError, readError, writeError } from "../errors.ts";
 import { type Expiry, valueOf } from "./arguments.ts";
 import type { ExecutorCalls } from "./calls.ts";
+import { ExpiryCalls } from "./expiry-calls.ts";
 import type { Lifetime } from "./lifetime.ts";
 import type { ServingNode } from "./serving.ts";
-import { ShortLives } from "./short-lives.ts";
 import { readPaged, type Versioned, versionedOf } from "./versioned.ts";
 
 type WriteAnswer = Extract<WriteOutcome, { status: "ok" | "failed" }>;
@@ -34,13 +34,13 @@ export class SingleKeys {
   readonly #node: ServingNode;
   readonly #life: Lifetime;
   readonly #calls: ExecutorCalls;
-  readonly #shortLives: ShortLives;
+  readonly #expiryCalls: ExpiryCalls;
 
   constructor(node: ServingNode, life: Lifetime, calls: ExecutorCalls) {
     this.#node = node;
     this.#life = life;
     this.#calls = calls;
-    this.#shortLives = new ShortLives(node, calls);
+    this.#expiryCalls = new ExpiryCalls(node, calls);
   }
 
   get(key: Key): Promise<Versioned | null> {
@@ -79,7 +79,12 @@ export class SingleKeys {
     life.admit("not-applied");
     const call = { access: "write", keys: [key], bytes } as const;
     const send = (): Promise<WriteAnswer> =>
-      life.enqueue(call, async () => answerOf(await this.#send(key, typeof given === "function" ? given() : given)));
+      life.enqueue(call, async () => {
+        const operation = typeof given === "function" ? given() : given;
+        const answer = answerOf(await this.#send(key, operation));
+        if (answer.status === "ok") this.#node.entrance.longRenewals.onApplied(key, operation, answer.result);
+        return answer;
+      });
     const outcome = await life.count(
       typeof given !== "function" && needsString(given)
         ? life.order.run(key, call, "part", async () => this.#inPages(key, given, await send()))
@@ -97,8 +102,8 @@ export class SingleKeys {
   }
 
   #send(key: Key, operation: Operation & Step): Promise<WriteOutcome> {
-    if (this.#shortLives.takes(key, operation)) return this.#shortLives.write(key, operation);
-    return this.#shortLives.after(key, () => writeKey(this.#node.service, key, operation));
+    if (this.#expiryCalls.takes(key, operation)) return this.#expiryCalls.write(key, operation);
+    return this.#expiryCalls.after(key, () => writeKey(this.#node.service, key, operation));
   }
 
   async waitForChange(
@@ -153,7 +158,7 @@ export class SingleKeys {
     const life = this.#life;
     life.admit();
     const call = { access: "read", keys: [key] } as const;
-    const enter = (): Promise<ReadAnswer> => life.enqueue(call, () => this.#shortLives.after(key, read));
+    const enter = (): Promise<ReadAnswer> => life.enqueue(call, () => this.#expiryCalls.after(key, read));
     return life.count(life.order.behind(key, call, enter));
   }
 }

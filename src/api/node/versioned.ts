@@ -1,12 +1,13 @@
 /** A string that was read, as callers get it. */
 import type { Key } from "../../base/key.ts";
+import { ownCopy } from "../../buffers/kept-buffers.ts";
 import type { Content } from "../../values/content.ts";
 import type { Keyspace } from "../../values/keyspace.ts";
 import { NO_EXPIRY } from "../../values/operation.ts";
 import { wrongTypeError } from "../errors.ts";
 import type { RunOnKey } from "./structures/common.ts";
 
-export interface Versioned<Value = Uint8Array> {
+export interface Versioned<Value = Buffer> {
   readonly value: Value;
   /** Rises with every change of the key, including deletions; at least 1. */
   readonly version: number;
@@ -20,7 +21,11 @@ export interface Versioned<Value = Uint8Array> {
  */
 export function versionedOf({ kind, value, expiryMs }: Content, version: number): Versioned {
   if (kind !== "string") throw wrongTypeError(undefined);
-  return { value: new Uint8Array(value), version, expiresAtMs: expiryMs === NO_EXPIRY ? undefined : expiryMs };
+  return { value: ownCopy(value), version, expiresAtMs: expiryMs === NO_EXPIRY ? undefined : expiryMs };
+}
+
+export function copyOfVersioned(found: Versioned): Versioned {
+  return { ...found, value: ownCopy(found.value) };
 }
 
 /** Null: the key is absent. */

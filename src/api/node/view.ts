@@ -327,7 +327,7 @@ export class NodeView<Value> extends ViewCalls<Value, number | null> {
    * ```
    */
   keys(options: KeysOptions & { readonly prefix?: string | undefined } = {}): Listing<string> {
-    checkOptions<KeysOptions>("keys", options, { prefix: true, limit: true });
+    checkOptions<KeysOptions>("keys", options, { prefix: true, limit: true, signal: true });
     const [names, keys] = [
       this.#names,
       this.#node.keys({ ...options, prefix: this.#names.whole(options.prefix ?? "") }),

@@ -36,7 +36,6 @@ import { ClusterClients } from "./cluster-clients.ts";
 import { RestoreHold } from "./restore-hold.ts";
 import { ClientPause } from "./client-pause.ts";
 import { CommandGate } from "./command-gate.ts";
-import { LongRenewals } from "../../executor/paged-calls.ts";
 import { PastShares } from "./past-shares.ts";
 import { Sentinel } from "./sentinel/sentinel.ts";
 import { Tracking } from "./tracking.ts";
@@ -74,7 +73,6 @@ export class ServerContext {
   readonly gate: CommandGate = new CommandGate(this);
   readonly sentinel: Sentinel = new Sentinel(this);
   readonly pastShares = new PastShares();
-  readonly longRenewals = new LongRenewals();
   readonly restoreHold: RestoreHold;
   /** The most memory that was seen in use. */
   peakBytes = 0;

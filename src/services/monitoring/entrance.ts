@@ -5,6 +5,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { isUserKey, type Key } from "../../base/key.ts";
 import { PlogError, PROBLEM_CODES } from "../../base/plog-error.ts";
+import { LongRenewals } from "../../executor/paged-calls.ts";
 import type { Admission } from "../common/admission.ts";
 import { inTurn, type OnEnded, runCounted } from "../common/run-admitted.ts";
 import type { Vitals } from "./vitals.ts";
@@ -37,6 +38,8 @@ export class Entrance {
   noteDuration: { isSlow(durationUs: number): boolean; note(call: TimedCall): void } | null = null;
   /** The errors of the library. The ports count theirs when they reply. */
   readonly failures = { busy: 0, refused: 0, unknown: 0 };
+  /** The Redis port shares them. */
+  readonly longRenewals = new LongRenewals();
   readonly #vitals: Vitals | null;
 
   /** Without `vitals`, it reports nothing. */

@@ -32,7 +32,7 @@ it("copies the value of a repeated key of getMany itself, and a node refuses to"
   simulate({ faults: [] }, async (sim) => {
     const db = await sim.connect();
     await db.set("a", "1");
-    const [keys, one] = [["a", "none", "a", "none"], Uint8Array.of(49)];
+    const [keys, one] = [["a", "none", "a", "none"], Buffer.of(49)];
     for (const found of [await db.getMany(keys), await db.transaction((tx) => tx.getMany(keys))]) {
       expect(found).toEqual([one, null, one, null]);
       expect(found[0]?.buffer).not.toBe(found[2]?.buffer);

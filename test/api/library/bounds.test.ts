@@ -89,6 +89,6 @@ it("keeps the types that programs of 0.8.0 use", async () => {
   expectTypeOf(ofStore({ values: false })).toEqualTypeOf(store.range<{ values: false }>({ values: false }));
   expectTypeOf(store.range({ values: false })).toEqualTypeOf<Range<undefined>>();
   expectTypeOf<ReturnType<PlogNode["batch"]>>().toEqualTypeOf<Promise<boolean>>();
-  expectTypeOf<ReturnType<PlogNode["getMany"]>>().toEqualTypeOf<Promise<(Uint8Array | null)[]>>();
+  expectTypeOf<ReturnType<PlogNode["getMany"]>>().toEqualTypeOf<Promise<(Buffer | null)[]>>();
   expectTypeOf<ReturnType<NodeView<string>["getMany"]>>().toEqualTypeOf<Promise<(string | null)[]>>();
 });

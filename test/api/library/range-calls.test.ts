@@ -4,7 +4,7 @@ import { expect, it } from "vitest";
 import { type NodeRange, rangeOf, type RangeSource } from "../../../src/api/node/range.ts";
 import { userKey } from "../../../src/base/key.ts";
 
-const FOUND = { value: new Uint8Array(0), version: 1, expiresAtMs: undefined };
+const FOUND = { value: Buffer.of(), version: 1, expiresAtMs: undefined };
 
 /** Its pages have two keys. "c" is long, "d" holds no string, and the page that begins with `failing` rejects. */
 function letters(cursor: string | null = null, failing = ""): NodeRange<string> {

@@ -3,7 +3,9 @@ import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
+import { simulate } from "../../../src/api/simulation.ts";
 import { openStore } from "../../../src/api/storage.ts";
+import type { PlogDatabase } from "../../../src/index.ts";
 import "../../support/built.mjs";
 import { temporaryDirectory } from "../../support/temporary-directory.ts";
 
@@ -36,4 +38,20 @@ it("keeps a backup and a Level database where they were when the directory chang
     await db.close();`;
   expect(String(execFileSync(process.execPath, ["--input-type=module", "-e", program], { cwd }))).toBe("kept\n");
   expect([existsSync(join(cwd, "backup")), existsSync(join(cwd, "other/backup"))]).toEqual([true, false]);
+});
+
+it("runs the same program as a node", async () => {
+  const store = await openStore({ path: temporaryDirectory(), size: "64MiB", durability: "none" });
+  onTestFinished(() => store.close());
+  const program = async (db: typeof store | PlogDatabase): Promise<unknown[]> => {
+    await db.set("a", "1", { expiresAtMs: Infinity });
+    await db.transaction((tx: { set(key: string, value: string): unknown }) => tx.set("b", "2"));
+    const error = await db.set("k".repeat(70_000), "v").catch((thrown: unknown) => thrown);
+    const values = (await db.getMany(["a", "b"])).map((value) => new TextDecoder().decode(value ?? undefined));
+    return [...values, (await db.expiresAt("a")) ?? Infinity, (error as { retryable: boolean }).retryable];
+  };
+  expect(await program(store)).toEqual(["1", "2", Infinity, false]);
+  await simulate({ faults: [] }, async (sim) =>
+    expect(await program(await sim.connect())).toEqual(["1", "2", Infinity, false]),
+  );
 });

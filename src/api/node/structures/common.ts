@@ -3,7 +3,7 @@ import { sliceOf } from "../../../values/write-batch.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Keyspace } from "../../../values/keyspace.ts";
 import type { StructureKind } from "../../../values/content.ts";
-import { toByteString, writeByteString } from "../../../values/structures/byte-string.ts";
+import { toByteString } from "../../../values/structures/byte-string.ts";
 import type { Tree } from "../../../values/structures/tree.ts";
 import type { ScanStep } from "../../../values/structures/member-hash.ts";
 import { type Bytes, bytesOf } from "../../../callers/bytes.ts";
@@ -111,12 +111,6 @@ export function textOf(given: Bytes): string {
 
 export function textsOf(given: Bytes | readonly Bytes[], more: readonly Bytes[]): readonly string[] {
   return [given, ...more].flat().map(textOf);
-}
-
-export function bufferOf(text: string): Uint8Array {
-  const bytes = new Uint8Array(text.length);
-  writeByteString(bytes, 0, text);
-  return bytes;
 }
 
 /** Counts the names for which `change` returns true. */

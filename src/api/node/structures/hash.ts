@@ -1,11 +1,12 @@
 /** The calls of the library on a hash. */
+import { ownBytesOf } from "../../../buffers/kept-buffers.ts";
+import type { ReadArgument, ReadOptions } from "../../calls/signals.ts";
 import type { ScanStep } from "../../../values/structures/member-hash.ts";
 import type { Key } from "../../../base/key.ts";
 import { Hash } from "../../../values/structures/hash.ts";
 import type { Bytes } from "../../../callers/bytes.ts";
 import { refuseSurplusArguments } from "../../../callers/no-options.ts";
 import {
-  bufferOf,
   countEach,
   type Fields,
   pairsOf,
@@ -41,6 +42,7 @@ export class NodeHash {
    * await node.hash("user:1").size(); // => 0
    * ```
    */
+  size(options?: ReadOptions): Promise<number>;
   size(): Promise<number> {
     return this.#use("read", ({ size }) => size);
   }
@@ -53,10 +55,11 @@ export class NodeHash {
    * await node.hash("user:1").get("name"); // => null
    * ```
    */
-  async get(field: Bytes): Promise<Uint8Array | null> {
+  get(field: Bytes, options?: ReadArgument): Promise<Buffer | null>;
+  async get(field: Bytes): Promise<Buffer | null> {
     const name = textOf(field);
     const value = await this.#use("read", (hash) => hash.get(name));
-    return value === undefined ? null : bufferOf(value);
+    return value === undefined ? null : ownBytesOf(value);
   }
 
   /**
@@ -121,10 +124,11 @@ export class NodeHash {
    * await node.hash("user:1").entries(); // => []
    * ```
    */
-  async entries(): Promise<[field: Uint8Array, value: Uint8Array][]> {
+  entries(options?: ReadOptions): Promise<[field: Buffer, value: Buffer][]>;
+  async entries(): Promise<[field: Buffer, value: Buffer][]> {
     return (await this.#use("read", (hash) => hash.entries())).map(([field, value]) => [
-      bufferOf(field),
-      bufferOf(value),
+      ownBytesOf(field),
+      ownBytesOf(value),
     ]);
   }
 
@@ -137,11 +141,11 @@ export class NodeHash {
    * for await (const [field, value] of node.hash("user:1").scan()) console.log(field, value);
    * ```
    */
-  scan(): Listing<[field: Uint8Array, value: Uint8Array]> {
+  scan(): Listing<[field: Buffer, value: Buffer]> {
     return listingOf(
       scanned(
         (cursor) => this.scanStep(cursor),
-        ([field, value]): [Uint8Array, Uint8Array] => [bufferOf(field), bufferOf(value)],
+        ([field, value]): [Buffer, Buffer] => [ownBytesOf(field), ownBytesOf(value)],
       ),
     );
   }

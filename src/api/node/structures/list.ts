@@ -1,9 +1,10 @@
 /** The calls of the library on a list. */
+import { ownBytesOf } from "../../../buffers/kept-buffers.ts";
+import type { ReadOptions } from "../../calls/signals.ts";
 import type { Key } from "../../../base/key.ts";
 import { type End, List } from "../../../values/structures/list.ts";
 import type { Bytes } from "../../../callers/bytes.ts";
 import {
-  bufferOf,
   type RunOnKey,
   spanOf,
   textsOf,
@@ -36,6 +37,7 @@ export class NodeList {
    * await node.list("jobs").size(); // => 0
    * ```
    */
+  size(options?: ReadOptions): Promise<number>;
   size(): Promise<number> {
     return this.#use("read", ({ size }) => size);
   }
@@ -72,7 +74,7 @@ export class NodeList {
    * await node.list("jobs").pop(); // => null
    * ```
    */
-  pop(options?: WaitOptions): Promise<Uint8Array | null> {
+  pop(options?: WaitOptions): Promise<Buffer | null> {
     return this.#pop("right", options ?? {});
   }
 
@@ -87,7 +89,7 @@ export class NodeList {
    * Buffer.from(await job).toString(); // => "a"
    * ```
    */
-  shift(options?: WaitOptions): Promise<Uint8Array | null> {
+  shift(options?: WaitOptions): Promise<Buffer | null> {
     return this.#pop("left", options ?? {});
   }
 
@@ -99,9 +101,10 @@ export class NodeList {
    * const newest = await node.list("jobs").slice(-10);
    * ```
    */
-  async slice(start?: number, end?: number): Promise<Uint8Array[]> {
+  slice(start?: number, end?: number, options?: ReadOptions): Promise<Buffer[]>;
+  async slice(start?: number, end?: number): Promise<Buffer[]> {
     const span = spanOf(start, end);
-    return (await this.#use("read", (list) => list.range(...span(list.size)))).map(bufferOf);
+    return (await this.#use("read", (list) => list.range(...span(list.size)))).map(ownBytesOf);
   }
 
   /**
@@ -124,10 +127,10 @@ export class NodeList {
     });
   }
 
-  async #pop(end: End, options: WaitOptions): Promise<Uint8Array | null> {
+  async #pop(end: End, options: WaitOptions): Promise<Buffer | null> {
     refuseUnknownOptions(end === "left" ? "shift" : "pop", options, WAIT_NAMES);
     const [element] = await this.#use("write", (list) => list.pop(end, 1), waitingOf(options));
-    return element === undefined ? null : bufferOf(element);
+    return element === undefined ? null : ownBytesOf(element);
   }
 }
 

@@ -1,11 +1,12 @@
 /** The calls of the library on a set. */
+import { ownBytesOf } from "../../../buffers/kept-buffers.ts";
+import type { ReadArgument, ReadOptions } from "../../calls/signals.ts";
 import type { ScanStep } from "../../../values/structures/member-hash.ts";
 import type { Key } from "../../../base/key.ts";
 import { MemberSet } from "../../../values/structures/set.ts";
 import type { Bytes } from "../../../callers/bytes.ts";
 import { refuseSurplusArguments } from "../../../callers/no-options.ts";
 import {
-  bufferOf,
   countEach,
   type RunOnKey,
   scanned,
@@ -37,6 +38,7 @@ export class NodeSet {
    * await node.memberSet("tags").size(); // => 0
    * ```
    */
+  size(options?: ReadOptions): Promise<number>;
   size(): Promise<number> {
     return this.#use("read", ({ size }) => size);
   }
@@ -75,6 +77,7 @@ export class NodeSet {
    * await node.memberSet("tags").has("red"); // => false
    * ```
    */
+  has(member: Bytes, options?: ReadArgument): Promise<boolean>;
   async has(member: Bytes): Promise<boolean> {
     const name = textOf(member);
     return this.#use("read", (set) => set.has(name));
@@ -88,8 +91,9 @@ export class NodeSet {
    * await node.memberSet("tags").members(); // => []
    * ```
    */
-  async members(): Promise<Uint8Array[]> {
-    return (await this.#use("read", (set) => set.members())).map(bufferOf);
+  members(options?: ReadOptions): Promise<Buffer[]>;
+  async members(): Promise<Buffer[]> {
+    return (await this.#use("read", (set) => set.members())).map(ownBytesOf);
   }
 
   /**
@@ -101,8 +105,8 @@ export class NodeSet {
    * for await (const member of node.memberSet("tags").scan()) console.log(member);
    * ```
    */
-  scan(): Listing<Uint8Array> {
-    return listingOf(scanned((cursor) => this.scanStep(cursor), bufferOf));
+  scan(): Listing<Buffer> {
+    return listingOf(scanned((cursor) => this.scanStep(cursor), ownBytesOf));
   }
 
   /** @internal */

@@ -1,9 +1,10 @@
 /** The calls of the library on a sorted set. */
+import { ownBytesOf } from "../../../buffers/kept-buffers.ts";
+import type { ReadArgument, ReadOptions } from "../../calls/signals.ts";
 import type { Key } from "../../../base/key.ts";
 import { type Scored, SortedSet } from "../../../values/structures/sorted-set.ts";
 import type { Bytes } from "../../../callers/bytes.ts";
 import {
-  bufferOf,
   type RunOnKey,
   spanOf,
   textOf,
@@ -17,7 +18,7 @@ import {
 import { checkOptions, flagOf, limitOf } from "../arguments.ts";
 
 export interface ScoredMember {
-  readonly member: Uint8Array;
+  readonly member: Buffer;
   readonly score: number;
 }
 
@@ -46,7 +47,7 @@ function ranksOf(min: number, max: number, bounds: ScoreBounds): (sorted: Sorted
   return (sorted) => [sorted.rankOfScore(min, low), sorted.rankOfScore(max, high)];
 }
 
-const scoredOf = ([member, score]: Scored): ScoredMember => ({ member: bufferOf(member), score });
+const scoredOf = ([member, score]: Scored): ScoredMember => ({ member: ownBytesOf(member), score });
 
 export function checkScore(score: unknown): void {
   if (typeof score !== "number") throw new TypeError(`a score is a number, not ${typeof score}`);
@@ -70,6 +71,7 @@ export class NodeSortedSet {
    * await node.sortedSet("scores").size(); // => 0
    * ```
    */
+  size(options?: ReadOptions): Promise<number>;
   size(): Promise<number> {
     return this.#use("read", ({ size }) => size);
   }
@@ -131,6 +133,7 @@ export class NodeSortedSet {
    * await node.sortedSet("scores").score("ann"); // => null
    * ```
    */
+  score(member: Bytes, options?: ReadArgument): Promise<number | null>;
   async score(member: Bytes): Promise<number | null> {
     const name = textOf(member);
     return this.#use("read", (sorted) => sorted.score(name) ?? null);
@@ -144,6 +147,7 @@ export class NodeSortedSet {
    * await node.sortedSet("scores").rank("ann"); // => null
    * ```
    */
+  rank(member: Bytes, options?: ReadArgument): Promise<number | null>;
   async rank(member: Bytes): Promise<number | null> {
     const name = textOf(member);
     return this.#use("read", (sorted) => sorted.rank(name) ?? null);
@@ -157,6 +161,7 @@ export class NodeSortedSet {
    * const best = (await node.sortedSet("scores").slice(-3)).reverse();
    * ```
    */
+  slice(start?: number, end?: number, options?: ReadOptions): Promise<ScoredMember[]>;
   async slice(start?: number, end?: number): Promise<ScoredMember[]> {
     const span = spanOf(start, end);
     return (await this.#use("read", (sorted) => sorted.range(...span(sorted.size)))).map(scoredOf);
@@ -173,6 +178,7 @@ export class NodeSortedSet {
    * const older = await feed.between(-Infinity, Infinity, { reverse: true, limit: 20, after: newest.at(-1) });
    * ```
    */
+  between(min: number, max: number, options?: BetweenOptions & ReadOptions): Promise<ScoredMember[]>;
   async between(min: number, max: number, options: BetweenOptions = {}): Promise<ScoredMember[]> {
     checkOptions("between", options, {
       ...BOUND_NAMES,

@@ -1,4 +1,6 @@
 /** The calls of the library on a stream and its consumer groups. */
+import { ownBytesOf } from "../../../buffers/kept-buffers.ts";
+import type { ReadOptions } from "../../calls/signals.ts";
 import type { Key } from "../../../base/key.ts";
 import { PlogError } from "../../../base/plog-error.ts";
 import type { Bytes } from "../../../callers/bytes.ts";
@@ -7,7 +9,6 @@ import { idText, MAX_ID, MAX_ID_PART, parseId, type StreamId } from "../../../va
 import { Stream, type StreamEntry } from "../../../values/structures/stream.ts";
 import { checkOptions, flagOf, invalid, limitOf } from "../arguments.ts";
 import {
-  bufferOf,
   type Fields,
   pairsOf,
   type RunOnKey,
@@ -26,13 +27,13 @@ import {
 export interface NodeStreamEntry {
   /** Milliseconds and a sequence number, as in "1700000000000-0". */
   readonly id: string;
-  readonly fields: [field: Uint8Array, value: Uint8Array][];
+  readonly fields: [field: Buffer, value: Buffer][];
 }
 
 /** An entry that a consumer has received, and has not acknowledged. */
 export interface Delivery {
   readonly id: string;
-  readonly consumer: Uint8Array;
+  readonly consumer: Buffer;
   readonly idleMs: number;
   readonly deliveries: number;
 }
@@ -71,7 +72,7 @@ function wholeOf(name: string, number: number): number {
 }
 
 function entryOf({ id, fields }: StreamEntry): NodeStreamEntry {
-  const at = (index: number): Uint8Array => bufferOf(fields[index] ?? "");
+  const at = (index: number): Buffer => ownBytesOf(fields[index] ?? "");
   return { id: idText(id), fields: Array.from({ length: fields.length / 2 }, (_, i) => [at(2 * i), at(2 * i + 1)]) };
 }
 
@@ -128,6 +129,7 @@ export class NodeStream {
    * await node.stream("events").size(); // => 0
    * ```
    */
+  size(options?: ReadOptions): Promise<number>;
   size(): Promise<number> {
     return this.#use("read", ({ length }) => length);
   }
@@ -140,6 +142,7 @@ export class NodeStream {
    * await node.stream("events").lastId(); // => "0-0"
    * ```
    */
+  lastId(options?: ReadOptions): Promise<string>;
   lastId(): Promise<string> {
     return this.#use("read", ({ lastId }) => idText(lastId));
   }
@@ -173,6 +176,7 @@ export class NodeStream {
    * const [newest] = await node.stream("events").range({ reverse: true, limit: 1 });
    * ```
    */
+  range(options?: StreamRangeOptions & ReadOptions): Promise<NodeStreamEntry[]>;
   async range(options: StreamRangeOptions = {}): Promise<NodeStreamEntry[]> {
     checkOptions("range", options, { from: true, to: true, limit: true, reverse: true });
     const [first, last] = [
@@ -311,6 +315,7 @@ export class NodeStream {
    * await events.pending("mailers", { limit: 10 }); // => []
    * ```
    */
+  pending(group: Bytes, options?: { readonly limit?: number | undefined } & ReadOptions): Promise<Delivery[]>;
   async pending(group: Bytes, options: { readonly limit?: number | undefined } = {}): Promise<Delivery[]> {
     checkOptions("pending", options, { limit: true });
     const [name, limit] = [textOf(group), limitOf(options.limit)];
@@ -319,7 +324,7 @@ export class NodeStream {
         .pending(0n, MAX_ID, limit)
         .map(({ id, consumer, deliveredMs, deliveries }) => ({
           id: idText(id),
-          consumer: bufferOf(consumer),
+          consumer: ownBytesOf(consumer),
           idleMs: Math.max(0, nowMs() - deliveredMs),
           deliveries: Number(deliveries),
         })),

@@ -1,4 +1,7 @@
-/** Writes a short duration to a key of another group, as a call. Later calls on its key wait for it (C30). */
+/**
+ * The writes of an expiry time that become calls, as at a Redis port: a short duration for a key of another group (C30), and
+ * the renewal of a long string (C40). Later calls on their key wait for them.
+ */
 import type { Key } from "../../base/key.ts";
 import { callOfWrite, isShortLife } from "../../executor/short-lives.ts";
 import { readKey } from "../../node/promises.ts";
@@ -7,7 +10,7 @@ import { callError } from "../errors.ts";
 import type { ExecutorCalls } from "./calls.ts";
 import type { ServingNode } from "./serving.ts";
 
-export class ShortLives {
+export class ExpiryCalls {
   readonly #node: ServingNode;
   readonly #calls: ExecutorCalls;
   /** The end of the last such write of each key. */
@@ -19,7 +22,8 @@ export class ShortLives {
   }
 
   takes(key: Key, operation: Operation): boolean {
-    return isShortLife(key, operation, this.#node.requestMs, this.#node.service);
+    const { requestMs, service, entrance } = this.#node;
+    return isShortLife(key, operation, requestMs, service) || entrance.longRenewals.needsCall(key, operation);
   }
 
   /** Calls `run` behind the writes of the key that are under way here. The calls keep their order. */
