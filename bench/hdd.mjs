@@ -24,6 +24,9 @@ const options = readBenchOptions("bench:hdd", "Clusters and storage engines on a
   cache: "1GiB",
   rewrites: 0,
   eager: false,
+  cores: 0.2,
+  cgroup: "",
+  unlimited: false,
   // Of the engines:
   seconds: 60,
   "record-seconds": 60,

@@ -1,9 +1,10 @@
-// Clusters of real processes, each on its own model of a mechanical disk (native/bench/on_disk.cc). As in the test of
-// PaxosStore, one machine dies, returns, and is then replaced.
+// Clusters of real processes, each with its own budget of CPU time, and its own model of a mechanical disk
+// (native/bench/on_disk.cc). As in the test of PaxosStore, one machine dies, returns, and is then replaced.
 import { setTimeout as sleep } from "node:timers/promises";
 import { slotOfKey } from "../../src/base/hash-slot.ts";
 import { reasonToWait } from "../../src/services/monitoring/readiness.ts";
 import { hasRedis } from "../../test/support/redis-server.mjs";
+import { Budgets } from "../curve/budgets.mjs";
 import { etcdVersion, startEtcd } from "../lib/clusters/etcd-system.mjs";
 import { startPlogdb } from "../lib/clusters/plogdb-system.mjs";
 import { startRedis } from "../lib/clusters/redis-system.mjs";
@@ -16,8 +17,12 @@ import { Clients } from "./clients.mjs";
 const POLL_MS = 250;
 const MOST_WAIT_MS = 3_600_000;
 
-function hostsIn(home, count, { share }) {
-  return new Array(count).fill({ address: "127.0.0.1", enter: [build("on-disk"), home, String(share)] });
+/** The model of the disk runs outside the budget. */
+function hostsIn(home, count, { share, budgets }) {
+  return Array.from({ length: count }, () => {
+    const { address, enter } = budgets.addHost();
+    return { address, enter: [build("on-disk"), home, String(share), ...enter] };
+  });
 }
 
 function startOnDisks(home, nodes, options) {
@@ -26,6 +31,8 @@ function startOnDisks(home, nodes, options) {
 
 async function findHighest(part, clients, options) {
   for (let round = 0; round <= (options.rewrites ?? 0); round++) await clients.fill();
+  await clients.atHighestRate(); // compiles the code, before the budgets apply
+  options.budgets.apply();
   const highest = await clients.atHighestRate();
   printResult({ part, phase: "highest", ...highest }, true, options.json);
   return highest;
@@ -89,7 +96,10 @@ async function measureRedis(home, options) {
     console.error("bench:hdd: Redis is skipped (Debian: apt-get install redis-server)");
     return;
   }
-  const system = await startRedis(home, hostsIn(home, 1, options)[0].enter);
+  const system = await startRedis(
+    home,
+    hostsIn(home, 3, options).map(({ enter }) => enter),
+  );
   await findHighest("redis", new Clients(system, () => system.ports, options), options);
 }
 
@@ -101,10 +111,22 @@ async function measureQueue(home, options) {
   printResult({ part: "queue", jobsPerSec, p50Ms, p99Ms }, true, options.json);
 }
 
+/** Runs a part in a directory of its own. The budgets apply from its first measurement on. */
+function partOf(measure) {
+  return (options) => {
+    const budgets = new Budgets(options.unlimited ? 0 : options.cores, options.cgroup);
+    return withHome(
+      options.dir,
+      (home) => measure(home, { ...options, budgets }),
+      () => budgets.remove(),
+    );
+  };
+}
+
 export const CLUSTERS = {
-  six: (options) => withHome(options.dir, (home) => measurePlogdb("six", 6, home, options)),
-  three: (options) => withHome(options.dir, (home) => measurePlogdb("three", 3, home, options)),
-  etcd: (options) => withHome(options.dir, (home) => measureEtcd(home, options)),
-  redis: (options) => withHome(options.dir, (home) => measureRedis(home, options)),
-  queue: (options) => withHome(options.dir, (home) => measureQueue(home, options)),
+  six: partOf((home, options) => measurePlogdb("six", 6, home, options)),
+  three: partOf((home, options) => measurePlogdb("three", 3, home, options)),
+  etcd: partOf(measureEtcd),
+  redis: partOf(measureRedis),
+  queue: (options) => partOf(measureQueue)({ ...options, unlimited: true }),
 };

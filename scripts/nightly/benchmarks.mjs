@@ -16,7 +16,7 @@ export const TINY = {
   endurance: "--seconds 90 --rate 0.2",
   engine: "--systems plogdb --seconds 0.2 --runs 1 --keys 5000 --size-mib 2048 --steady-mib 64",
   fio: "--seconds 1 --runs 1 --dir $TMPDIR",
-  hdd: "--parts three --keys 1000 --callers 4 --phase-seconds 1 --share 0.01",
+  hdd: "--parts three --keys 1000 --callers 4 --phase-seconds 1 --share 0.01 --unlimited",
   import: "--keys 1000 --hot 50 --changes 50 --size 64MiB",
   keys: "--keys 2000 --few 1000 --calls 20",
   library: "--keys 2000 --runs 1 --seconds 1 --dir $TMPDIR",

@@ -68,7 +68,7 @@ async function startSystems(home, { size, against, peer, mechanical }) {
     if (isOther && against === "") continue;
     systems.push(Object.assign(await start({ nodes: SIZES[name], ...(isOther ? other : {}) }), { name }));
   }
-  if (peer.includes("redis")) systems.push(await startRedis(home, enter));
+  if (peer.includes("redis")) systems.push(await startRedis(home, [enter, enter, enter]));
   if (peer.includes("etcd")) systems.push(await startEtcd(home));
   return systems;
 }

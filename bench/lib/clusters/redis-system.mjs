@@ -8,8 +8,8 @@ import { RedisServer } from "../../../test/support/redis-server.mjs";
 
 const NODES = 3;
 
-/** `enter`: the words of a program that runs each server. */
-export async function startRedis(dir, enter = []) {
+/** `enters`: for each server, the words of a program that runs it. */
+export async function startRedis(dir, enters = []) {
   const ports = await freePorts(NODES);
   const home = join(dir, "redis");
   const start = (port, i) => {
@@ -17,7 +17,7 @@ export async function startRedis(dir, enter = []) {
     mkdirSync(data, { recursive: true });
     const primary = i === 0 ? [] : ["--replicaof", `127.0.0.1 ${ports[0]}`];
     const log = ["--appendonly", "yes", "--appendfsync", "always"];
-    return RedisServer.start(port, data, ["--bind", "127.0.0.1", ...log, ...primary], "redis-server", enter);
+    return RedisServer.start(port, data, ["--bind", "127.0.0.1", ...log, ...primary], "redis-server", enters[i] ?? []);
   };
   const servers = await Promise.all(ports.map(start));
   await until("redis has two replicas", async () => {
