@@ -205,6 +205,7 @@ class LogWorkload implements Workload {
         maxValueBytes: real.maxValueBytes,
         tree: real.tree.bind(real),
         random: real.random.bind(real),
+        isUnchanged: real.isUnchanged.bind(real),
       }) as Keyspace;
     return (call, done) =>
       node.executor.submit({ ...call, run: (keyspace) => call.run(hurried(keyspace)) }, (outcome) => {
