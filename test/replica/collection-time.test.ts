@@ -2,17 +2,19 @@
  * Goal: collections of dead keys keep to deadlines whatever the clocks show, delay no busy key for long, and keep a store
  * small for as long as it runs (docs/internals/forgetting.md). Method: virtual time, with collections at a high rate.
  */
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
 import { type Key, userKey } from "../../src/base/key.ts";
 import { rangeOfBucket } from "../../src/replica/gate/survey.ts";
 import { Collection } from "../../src/replica/collection/collection.ts";
+import { Collector } from "../../src/replica/collection/collector.ts";
 import { Expiry } from "../../src/replica/expiry/expiry.ts";
 import type { SimulatedCluster } from "../verification/group/cluster.ts";
+import { MemoryStore } from "../../src/sim/store/memory-store.ts";
 import { bucketOf } from "../../src/sim/store/memory-scan.ts";
 import { wallMsAt } from "../../src/sim/virtual-time.ts";
 import { nameInRange } from "../verification/swarm/names.ts";
-import { replaced } from "../verification/swarm/mutants/replaced.ts";
-import { runUntil, set, setFor, started, write } from "./harness.ts";
+import { around, replaced } from "../verification/swarm/mutants/replaced.ts";
+import { runUntil, set, setFor, started, statsOf, write } from "./harness.ts";
 
 const REPLICAS = [0, 1, 2];
 
@@ -150,6 +152,17 @@ describe("a steady pass", () => {
     cluster.end();
   });
 
+  it("reports no single attempt that fails, but failures that last", () => {
+    const [cluster] = withDeadKeys();
+    onTestFinished(replaced(Collector.prototype, "isSame", () => () => false));
+    const own = () => statsOf(cluster, 0);
+    expect(runUntil(cluster, PASS_MS, () => own().collectionsFailed > 0)).toBe(true);
+    expect(own().deadKeysProblem).toBe("");
+    cluster.run(2 * PASS_MS);
+    expect(own().deadKeysProblem).toMatch(/^n\d holds other data/);
+    cluster.end();
+  });
+
   it("catches up after a pause", () => {
     const [cluster, held] = withDeadKeys();
     cluster.run(1000);
@@ -162,6 +175,49 @@ describe("a steady pass", () => {
       cluster.run(PASS_MS / 10);
     }
     expect(held()).toBe(0);
+    cluster.end();
+  });
+});
+
+describe("a steady pass on busy HDDs", () => {
+  const PASS_MS = 4000;
+  const HOT_RANGE = 7;
+
+  it.each([
+    ["all take 65 ms", [65, 65, 65]],
+    ["all take 200 ms", [200, 200, 200]],
+    ["one takes 90 ms, and the others 25 ms", [25, 25, 90]],
+  ])("forgets the dead keys, also beside a hot key, and reports no problem if %s for an fsync", (_, flushMs) => {
+    const collection = { collects: true, passSeconds: PASS_MS / 1000 };
+    const cluster = started(5, { collection, leastFlushUs: 800, mostFlushUs: 1200 });
+    // A store in memory reports no time for its fsync.
+    const replicaOf = (store: MemoryStore) => REPLICAS.findIndex((one) => cluster.store(one) === store);
+    const report = around(MemoryStore, "stats", (stats, _given, store) => ({
+      ...stats(),
+      flushUs: 1000 * (flushMs[replicaOf(store)] ?? 0),
+    }));
+    onTestFinished(report());
+    for (const [replica, ms] of flushMs.entries()) cluster.slowDisk(replica, ms);
+    const keys = [HOT_RANGE, 500, 1500, 2500, 3500].map((range) => userKey(nameInRange("dead", range)));
+    const hot = userKey(nameInRange("hot", HOT_RANGE));
+    const outcomes = new Set<string>();
+    const writeAgain = (): void =>
+      cluster.write(0, hot, set("v"), ({ status }) => {
+        outcomes.add(status);
+        cluster.time.after(500, writeAgain);
+      });
+    writeAgain();
+    for (const key of keys) {
+      write(cluster, 0, key, set("x"));
+      write(cluster, 0, key, { kind: "delete" });
+    }
+    const held = () => keys.filter((key) => cluster.nodeStore(0)?.newest(key) !== null);
+    const problems = new Set<string>();
+    for (let ms = 0; ms < 3 * PASS_MS && held().length > 0; ms += 100) {
+      cluster.run(100);
+      for (const replica of REPLICAS) problems.add(statsOf(cluster, replica).deadKeysProblem);
+    }
+    expect([held(), [...outcomes], [...problems]]).toEqual([[], ["ok"], [""]]);
     cluster.end();
   });
 });

@@ -6,7 +6,6 @@ import { assert } from "../../base/assert.ts";
 import type { CollectionMessage, CollectionRefusal, RegisterValue, SurveyMessage } from "../../codec/collection.ts";
 import type { ReplicaId } from "../../paxos/ballot.ts";
 import type { CollectionHost } from "./host.ts";
-import { HOLD_TICKS } from "./participant.ts";
 import type { RegisterState, Registers } from "./registers.ts";
 
 /** Limit for horizons. With a higher horizon, versions would need more than 53 bits (F17). */
@@ -39,6 +38,7 @@ interface Attempt {
 }
 
 export interface CollectorOptions {
+  readonly holdTicks: () => number;
   readonly attemptTimeoutTicks: () => number;
   /** `replica` caused the failure, -1 = none in particular. */
   readonly onEnd: (range: number, result: AttemptResult, replica: ReplicaId | -1) => void;
@@ -86,7 +86,7 @@ export class Collector {
         token,
         phase: "holding",
         register,
-        untilTick: context.tick + HOLD_TICKS,
+        untilTick: context.tick + this.#options.holdTicks(),
         held: new Set(),
         surveys: new Map(),
         refused: new Set(),
