@@ -99,7 +99,9 @@ groups:
           summary: "{{ $labels.instance }} is low on memory; plogdb_node_keys_that_fit shows how many keys it still takes"
           action: "{{ $labels.remedy }}"
       - alert: PlogdbFullSoon
-        expr: plogdb_node_seconds_to_full < 3 * 86400
+        expr: >-
+          plogdb_node_seconds_to_full < 3 * 86400
+          unless ignoring (level) plogdb_space_level{level="full"}
         for: 1h
         labels: { severity: warning }
         annotations:

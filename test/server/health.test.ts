@@ -1,7 +1,7 @@
 // Goal: probes, metrics, reports and the log agree on the state of a node, and a node that is cut off sends its clients away.
 // Method: real nodes over stores in memory.
 import { pino } from "pino";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
 import type { ClusterReport } from "../../src/services/monitoring/cluster-report.ts";
 import { ProblemLog } from "../../src/services/monitoring/problem-log.ts";
 import type { RunningServer } from "../../src/server/server.ts";
@@ -10,6 +10,9 @@ import { ask, startHttpNode } from "./http/http-harness.ts";
 import { startNodes } from "./three-nodes.ts";
 import { Vitals } from "../../src/services/monitoring/vitals.ts";
 import { realPlatform } from "../../src/services/common/platform.ts";
+import { secondsToFullOf } from "../../src/replica/stats/space-outlook.ts";
+import { MemoryStore } from "../../src/sim/store/memory-store.ts";
+import { all, around } from "../verification/swarm/mutants/replaced.ts";
 
 function get(server: RunningServer | undefined, path: string) {
   return ask(`http://127.0.0.1:${server?.http?.port}${path}`);
@@ -28,6 +31,39 @@ it("reports one voter with two learners as not ready everywhere, until a learner
   expect(problems[0]?.text).toContain("n2 and n3 do not vote");
   await connect(1).ask("REPLICA", "LEARNER", "OFF");
   for (const server of servers) await until("it is ready", async () => (await get(server, "/readyz")).status === 200);
+});
+
+it("reports a node as full while it refuses writes, although its engine still hopes for merge", async () => {
+  const { server, client } = await startHttpNode({ timeouts: { requestMs: 600, cutOffMs: 60_000 } });
+  let isShort = true;
+  const hoping = { level: "hard", secondsToFull: 10_000 } as const;
+  const patch = all(
+    around(MemoryStore, "isLowOnSpace", () => isShort),
+    around(MemoryStore, "stats", (stats) => ({ ...stats(), space: { ...stats().space, ...(isShort ? hoping : {}) } })),
+  );
+  onTestFinished(patch());
+  await until("writes are refused at once", async () =>
+    JSON.stringify(await client.ask("SET", "key", "value")).includes("DISKFULL the volumes of this node are full"),
+  );
+  await until("INFO says so", async () => JSON.stringify(await client.ask("INFO")).includes("space_level:full"));
+  const metrics = (await get(server, "/metrics")).text;
+  expect(metrics).toMatch(/^plogdb_problem\{kind="full".* 1$/m);
+  expect(metrics).toMatch(/^plogdb_node_seconds_to_full 0$/m);
+  const problems = async () => (JSON.parse((await get(server, "/v1/cluster")).text) as ClusterReport).problems;
+  expect(await problems()).toMatchObject([{ severity: "critical", text: "n1 is full and refuses writes." }]);
+  isShort = false;
+  await until("the problem ends", async () => (await problems()).length === 0);
+});
+
+it.each([
+  [0, 111],
+  [100, 11],
+  [115, 0],
+])("expects a store of 128 MiB with %i MiB of data to refuse writes after %i MiB more", (liveMiB, seconds) => {
+  const growingByOneMiB = { usableBytes: 120 << 20, liveBytes: liveMiB << 20, secondsToFull: 120 - liveMiB };
+  const store = { bytesTotal: 128 << 20, space: { ...growingByOneMiB, level: "soft", totalExtents: 64 } };
+  const figures = { context: { space: { shortage: null } }, store };
+  expect(secondsToFullOf(figures as Parameters<typeof secondsToFullOf>[0])).toBe(seconds);
 });
 
 describe("a node without a majority", () => {
@@ -84,6 +120,14 @@ it("logs a lasting problem with its remedy once per hour, and its end", () => {
     log.update(second === 1 || (second > 9 && second < 4000) ? [full] : [], second * 1000);
   const line = { level: 50, problem: "full", msg: "Full. Delete." };
   expect(lines).toMatchObject([line, line, { ended: "full" }]);
+});
+
+it("announces no end of a warning that has come true", () => {
+  const changes: string[] = [];
+  const log = new ProblemLog(pino({ enabled: false }), ({ kind }, isOver) => changes.push(`${kind} ${isOver}`));
+  for (const [step, kind] of ["low-on-space", "low-on-space", "full", "full"].entries())
+    log.update([{ kind, severity: "warning", text: "", remedy: "" }], 2000 * step);
+  expect(changes).toEqual(["low-on-space false", "full false"]);
 });
 
 it("gives each worker its part of the machine's memory", () => {

@@ -17,6 +17,7 @@ import type { PeerSessions } from "../peers/peer-sessions.ts";
 import type { AntiEntropyStats } from "../repair/anti-entropy.ts";
 import { mergeFindings } from "../repair/findings.ts";
 import { mergePeers, type PeerContext, type ViewedSessions, viewPeers } from "./peer-view.ts";
+import { secondsToFullOf, spaceLevelOf } from "./space-outlook.ts";
 import type { TransactionFigures } from "../common/transaction-figures.ts";
 import { keysThatFit, type MemoryState } from "../../storage/memory-limit.ts";
 
@@ -206,13 +207,13 @@ const STATISTICS = {
   bytesUsed: gauge("Bytes in extents that are in use.", (r) => r.store.bytesUsed, same, "used_bytes"),
   bytesTotal: gauge("Bytes that the store can use now.", (r) => r.store.bytesTotal, same, "capacity_bytes"),
   /** Space and merge (D10 to D12). */
-  spaceLevel: fact((r) => r.store.space.level),
+  spaceLevel: fact(spaceLevelOf, worst(["plenty", "soft", "hard", "full"])),
   mergeDebtBytes: gauge("Bytes of obsolete records that merge can free.", (r) => r.store.space.deadBytes, same),
   liveBytes: gauge("Bytes of current records.", (r) => r.store.space.liveBytes, same),
   freeExtents: gauge("Extents that are free.", (r) => r.store.space.freeExtents, same),
   keptExtents: gauge("Extents that are not reused, after damage or a loss.", (r) => r.store.space.keptExtents, same),
   totalExtents: gauge("Extents in all volumes.", (r) => r.store.space.totalExtents, same),
-  secondsToFull: gauge("Seconds until the store is full at this rate.", (r) => r.store.space.secondsToFull, same),
+  secondsToFull: gauge("Seconds until the store is full at this rate.", secondsToFullOf, least),
   stalledBatches: gauge("Batches that wait for merge to free space.", (r) => r.store.space.stalledBatches, same),
   stalls: counter("Times that writing had to wait for merge.", (r) => r.store.space.stalls, same),
   mergeBytesPerSecond: gauge(

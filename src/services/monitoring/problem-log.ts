@@ -7,6 +7,8 @@ const LASTING_MS = 1500;
 const REPEAT_MS = 3_600_000;
 const PROGRESS_MS = 10_000;
 const LEVELS = { critical: "error", warning: "warn", note: "info" } as const;
+/** A warning that has come true is no good news. */
+const WORSE: Readonly<Record<string, string>> = { "low-on-space": "full", "low-on-memory": "out-of-memory" };
 
 interface Known {
   dueMs: number;
@@ -45,7 +47,7 @@ export class ProblemLog {
       if (nowMs - seenMs <= (logged === null ? 0 : LASTING_MS)) continue;
       this.#known.delete(kind);
       if (logged === null) continue;
-      this.#onChange(logged, true);
+      if (!this.#known.has(WORSE[kind] ?? "")) this.#onChange(logged, true);
       this.#log.info({ ended: kind }, `the problem ${kind} has ended`);
     }
   }
