@@ -1,24 +1,21 @@
 /**
  * How many keys and bytes each prefix has. For each group, one member examines what it knows of all its keys, a few at a time.
- * Only the content of a page names its owner, so the pages of a slot are divided among the owners of a sample.
+ * Only the content of a page names its owner, so page-shares.ts divides the pages of each slot among their owners.
  */
 import { z } from "zod";
 import type { Clock } from "../../base/clock.ts";
 import { slotOfName } from "../../base/hash-slot.ts";
 import { isPageKey, type Key } from "../../base/key.ts";
-import { MAX_CALL_BYTES } from "../../executor/limits.ts";
 import type { ListProblem } from "../../executor/lists/list-loads.ts";
-import type { LoadedPage } from "../../executor/pages/pages.ts";
 import type { ReachedParts } from "../../executor/reach.ts";
 import type { KnownMap } from "../../node/index.ts";
 import type { KeyService } from "../../replica/service.ts";
-import { DamagedStructure, decodePage } from "../../values/structures/tree.ts";
 import type { NodeCalls } from "../common/node-calls.ts";
 import { encodeMessage, keyShape } from "../common/node-message.ts";
 import { nextTurn } from "../common/timers.ts";
+import { PageShares, SlotPages } from "./page-shares.ts";
 
 const KEYS_PER_STEP = 500;
-const SAMPLED_PAGES = 16;
 const SILENCE_MS = 5000;
 /** Of the names of all prefixes. Each counts with ROW_BYTES more. */
 const MOST_BYTES = 8 << 20;
@@ -44,7 +41,7 @@ const TOO_MANY: ListProblem = {
 export interface UsageParts {
   readonly calls: NodeCalls;
   readonly clock: Clock;
-  readonly service: KeyService & Pick<ReachedParts, "pages">;
+  readonly service: KeyService & Pick<ReachedParts, "pages" | "commits">;
   readonly layout: KnownMap;
   readonly nodeId: string;
   readonly random: () => number;
@@ -63,12 +60,6 @@ class Tally {
   get rows(): readonly UsageRow[] | "many" {
     return this.#bytes > MOST_BYTES ? "many" : [...this.#rows.values()];
   }
-}
-
-interface SlotPages {
-  count: number;
-  bytes: number;
-  readonly sample: Key[];
 }
 
 export class Usage {
@@ -126,11 +117,7 @@ export class Usage {
         count(key, 1, key.length + bytes);
         return;
       }
-      const pages = slots.get(slotOfName(key)) ?? { count: 0, bytes: 0, sample: [] };
-      slots.set(slotOfName(key), pages);
-      pages.bytes += key.length + bytes;
-      const at = pages.count++ < SAMPLED_PAGES ? pages.count - 1 : Math.floor(random() * pages.count); // reservoir sampling
-      if (at < SAMPLED_PAGES) pages.sample[at] = key;
+      slots.getOrInsertComputed(slotOfName(key), () => new SlotPages()).add(key, key.length + bytes, random);
     };
     for (let place: bigint | null = 0n; place !== null;) {
       const keys = service.groupKeys(group);
@@ -138,26 +125,12 @@ export class Usage {
       place = keys.measure(place, KEYS_PER_STEP, visit).next;
       await nextTurn(clock);
     }
-    for (const { bytes, sample } of slots.values()) {
-      const loaded = await new Promise<readonly LoadedPage[]>((done) =>
-        service.pages.load(sample, done, MAX_CALL_BYTES),
-      );
-      if (loaded.some((page) => page !== null && "code" in page)) return null;
-      const owned = loaded.flatMap(ownerOf);
-      const sampledBytes = owned.reduce((sum, [, length]) => sum + length, 0);
-      for (const [owner, length] of owned) count(owner, 0, (bytes * length) / sampledBytes);
+    for (const pages of slots.values()) {
+      const shares = await new PageShares(service).divide(pages, query.prefix);
+      if (shares === null) return null;
+      for (const [owner, bytes] of shares) count(owner, 0, bytes);
     }
     return tally.rows;
-  }
-}
-
-/** Nothing for a page that is gone, or damaged. */
-function ownerOf(page: LoadedPage): (readonly [owner: Key, bytes: number])[] {
-  try {
-    return page instanceof Uint8Array ? [[decodePage(page).owner, page.length]] : [];
-  } catch (error) {
-    if (error instanceof DamagedStructure) return [];
-    throw error;
   }
 }
 

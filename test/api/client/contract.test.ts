@@ -257,6 +257,18 @@ describe.each(["node", "client"] as const)("a %s", (kind) => {
     expect((await db.usage({ prefix: "a/" })).map(({ prefix }) => prefix)).toEqual(["a/", "a/b/"]);
   });
 
+  test("does not count the replaced pages of a structure for its prefix", async (db, _other, sim) => {
+    const hash = db.hash("hot:hash");
+    for (const letter of "abcde")
+      await hash.setMany(new Map(Array.from({ length: 100 }, (_, at) => [`field ${at}`, letter.repeat(1000)])));
+    await db.set("large:1", "x".repeat(150_000));
+    await sim.sleep(100);
+    const usage = await db.usage();
+    expect(usage.map(({ prefix }) => prefix)).toEqual(["large:", "hot:"]);
+    expect(usage[1]?.bytes).toBeGreaterThan(100_000);
+    expect(usage[1]?.bytes).toBeLessThan(120_000);
+  });
+
   test("lists, watches, and follows logs", async (db, other) => {
     const [changes, entries] = [db.watch({ prefix: "p/" }), db.logs.follow("log")];
     await db.set("p/1", "a");
