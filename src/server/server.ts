@@ -178,7 +178,7 @@ async function attachWithSettings(
   services.executor.unpack = guestCalls(context);
   const warmUp =
     (context.config.warmUp ?? context.source?.startsScripts) === true ? new WarmUp(context, services) : null;
-  const drill = warmUp === null ? null : drillTakeovers(services, () => rehearseVisit(context, services));
+  const drill = warmUp === null ? null : drillTakeovers(services, log, () => rehearseVisit(context, services));
   context.sentinel.open(services);
   const detach = (): void => {
     warmUp?.close();

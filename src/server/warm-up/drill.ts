@@ -2,6 +2,7 @@
  * Lets a busy server take a few keys over while all nodes are healthy (S7). V8 compiles only the branches that it has seen.
  * Otherwise the first death or stall of a peer would discard the code for all writes, just when the survivors are busiest.
  */
+import type { Logger } from "pino";
 import { every, type TimerHandle } from "../../base/clock.ts";
 import type { Services } from "../../services/services.ts";
 
@@ -14,7 +15,7 @@ const ENOUGH = { takeovers: 64, drills: 16 } as const;
 const MOST_WRITE_US = 25_000;
 
 /** `onBusy` is called once, before the first drill. */
-export function drillTakeovers({ service, clock, config, vitals }: Services, onBusy: () => void): TimerHandle {
+export function drillTakeovers({ service, clock, vitals }: Services, log: Logger, onBusy: () => void): TimerHandle {
   let [writes, drills] = [0, 0];
   const timer = every(clock, LOOK_MS, () => {
     const before = writes;
@@ -25,11 +26,7 @@ export function drillTakeovers({ service, clock, config, vitals }: Services, onB
       timer.cancel();
       return;
     }
-    if (drills === 1)
-      vitals.events.note(
-        `${config.nodeId} warms up for a failover: a few writes take a second round trip.`,
-        clock.wallMs(),
-      );
+    if (drills === 1) log.info("the node rehearses a failover: a few writes take a second round trip");
     service.health.drillUntilTick = clock.tick() + DRILL_MS;
   });
   return timer;
