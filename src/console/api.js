@@ -19,13 +19,16 @@ const TIMEOUT_MS = 8000;
  * @returns {Promise<Response>} rejects with a RequestError
  */
 export async function request(path, options = {}) {
+  // The address of the page can contain a password, which `fetch` refuses. The browser sends it by itself.
+  const url = new URL(path, location.origin + location.pathname);
   let response;
   try {
-    response = await fetch(path, { cache: "no-store", signal: AbortSignal.timeout(TIMEOUT_MS), ...options });
+    response = await fetch(url, { cache: "no-store", signal: AbortSignal.timeout(TIMEOUT_MS), ...options });
   } catch {
     throw new RequestError(0, "this node does not answer");
   }
   if (response.ok) return response;
+  if (response.status === 401) throw new RequestError(401, "the name or the password is wrong, or has changed");
   const text = await response.text().catch(() => "");
   throw new RequestError(response.status, messageOf(text) ?? `the node answered with status ${response.status}`);
 }
@@ -50,9 +53,15 @@ export async function getHotKeys() {
   return await (await request("v1/hotkeys")).json();
 }
 
-/** @returns {Promise<import("../services/monitoring/cluster-report.ts").UsageReport>} */
-export async function getUsage() {
-  return await (await request("v1/usage")).json();
+/**
+ * It has no time limit, because its time grows with the number of all keys.
+ * @param {string} prefix
+ * @param {number} database
+ * @returns {Promise<import("../services/monitoring/cluster-report.ts").UsageReport>}
+ */
+export async function getUsage(prefix, database) {
+  const query = new URLSearchParams({ prefix, database: String(database) });
+  return await (await request(`v1/usage?${query}`, { signal: null })).json();
 }
 
 /** @returns {Promise<import("../services/monitoring/cluster-report.ts").ClientsReport>} */

@@ -41,7 +41,9 @@ export class KeyContents {
     if (request !== this.#lastRequest || state === this.#shown) return;
     this.#shown = state;
     const parts = answer instanceof RequestError ? [failureOf(answer)] : viewOf(answer, this.#from, this.#turn);
+    const top = this.root.querySelector("pre")?.scrollTop ?? 0;
     this.root.replaceChildren(...parts);
+    this.root.querySelector("pre")?.scrollTo({ top });
   }
 
   /** @param {number} from */

@@ -5,7 +5,7 @@
 import { addressOf, placeOf } from "./address.js";
 import { bytesOf, getNames, RequestError } from "./api.js";
 import { element, find, setText } from "./dom.js";
-import { count, keyName, moment, plural } from "./format.js";
+import { count, decoded, keyName, moment, plural } from "./format.js";
 import { factsOf } from "./key-contents.js";
 
 /** @typedef {import("../services/monitoring/cluster-report.ts").EncodedName} EncodedName */
@@ -25,6 +25,8 @@ const PAGE_ROWS = 50;
 /** One press asks the node at most this often, and ends earlier when it has found so many keys. */
 const MAX_REQUESTS = 100;
 const KEYS_AT_ONCE = 10_000;
+const GAPS = "Not all keys were read, so any part of this list can have gaps. Press More, or enter a longer prefix.";
+const DELIMITERS = new TextEncoder().encode(":/");
 const PART = /[^:/]*[:/]/g;
 
 export class KeyList {
@@ -38,8 +40,11 @@ export class KeyList {
   #described = Promise.resolve();
   /** @type {Search | null} */
   #search = null;
+  #sizes;
 
-  constructor() {
+  /** @param {{ show(place: Place): void }} sizes is renewed with each list */
+  constructor(sizes) {
+    this.#sizes = sizes;
     find("#key-list", HTMLElement).append(this.#path, this.#note, this.#list, this.#more);
     find("#key-list form", HTMLFormElement).addEventListener("submit", (event) => {
       event.preventDefault();
@@ -72,6 +77,7 @@ export class KeyList {
     this.#search = { place, atMs: Date.now(), cursor: "0", entries: new Map(), keyRows: new Map(), shown: 0 };
     this.#path.replaceChildren(...pathOf(place));
     this.#list.replaceChildren();
+    this.#sizes.show(place);
     await this.#showRows(history.state?.rows ?? PAGE_ROWS);
   }
 
@@ -82,7 +88,7 @@ export class KeyList {
     this.#more.disabled = true;
     setText(this.#note, "Searching …");
     search.shown = rows;
-    const failure = search.entries.size < rows ? await fill(search) : null;
+    const failure = await fill(search);
     if (search !== this.#search) return;
     const entries = [...search.entries.values()].sort(inOrder);
     this.#list.replaceChildren(...entries.slice(0, search.shown).map((entry) => this.#item(entry, search)));
@@ -94,10 +100,8 @@ export class KeyList {
     );
     const part =
       entries.length > search.shown ? `; ${count(search.shown)} of ${count(entries.length)} rows are shown` : "";
-    setText(
-      this.#note,
-      failure ?? `${keys}${search.cursor === null ? "" : " so far"}${part}. Listed at ${moment(search.atMs)}.`,
-    );
+    const gaps = search.cursor === null ? "" : ` ${GAPS}`;
+    setText(this.#note, failure ?? `${keys}${part}. Listed at ${moment(search.atMs)}.${gaps}`);
     this.#more.disabled = false;
     this.#more.hidden = search.cursor === null && part === "";
   }
@@ -166,11 +170,16 @@ function pathOf(place) {
   return place.filter === "" ? [] : [link("", "All keys"), ...links];
 }
 
+/** Null: the name has no further delimiter, or is no text up to it. @param {Uint8Array} key @param {string} prefix */
+function folderOf(key, prefix) {
+  const from = new TextEncoder().encode(prefix).length;
+  const end = key.findIndex((byte, at) => at >= from && DELIMITERS.includes(byte));
+  return end < 0 ? null : decoded(key.subarray(0, end + 1), false);
+}
+
 /** @param {Search} search @param {EncodedName} name */
 function add({ place, entries }, name) {
-  const rest = place.isPattern || name.encoding !== "utf-8" ? "" : name.value.slice(place.filter.length);
-  const end = rest.search(/[:/]/);
-  const folder = end < 0 ? null : place.filter + rest.slice(0, end + 1);
+  const folder = place.isPattern ? null : folderOf(bytesOf(name), place.filter);
   const id = folder === null ? `${name.encoding} ${name.value}` : `folder ${folder}`;
   const entry = entries.get(id) ?? { name, folder, keys: 0 };
   entry.keys = folder === null ? 1 : entry.keys + 1;

@@ -1,7 +1,7 @@
 /** The listings of the console: events, hot keys, clients, users and slow commands. */
 import { addressOf, placeOf } from "./address.js";
-import { bytesOf, getClients, getEvents, getHotKeys, getSlowCommands, getUsage, getUsers } from "./api.js";
-import { bytes, count, duration, latency, keyName, moment, plural, shortName, visible } from "./format.js";
+import { bytesOf, getClients, getEvents, getHotKeys, getSlowCommands, getUsers } from "./api.js";
+import { count, duration, latency, keyName, moment, plural, shortName, visible } from "./format.js";
 
 /** @typedef {import("./listing.js").ListingKind} ListingKind */
 /** @typedef {import("./live-table.js").Cell} Cell */
@@ -53,45 +53,6 @@ export const HOT_KEYS = {
       };
     });
     return { note: rows.length === 0 ? "No key was used often." : "Sampled; halved every minute.", rows };
-  },
-};
-
-const SHOWN_PREFIXES = 20;
-/** The nodes examine all their keys for it, so it is asked seldom, and the page does not wait for it. */
-const USAGE_EVERY_MS = 300_000;
-/** @type {{ atMs: number, note: string, rows: import("./live-table.js").Row[] }} */
-const usage = { atMs: -Infinity, note: "The keys are being counted.", rows: [] };
-
-async function countUsage() {
-  const { prefixes } = await getUsage();
-  const all = prefixes.reduce((sum, one) => sum + one.bytes, 0);
-  usage.note = prefixes.length === 0 ? "Database 0 has no keys." : "Database 0, one copy; counted every five minutes.";
-  usage.rows = prefixes.slice(0, SHOWN_PREFIXES).map(({ name, keys, bytes: size }) => ({
-    id: `${name.encoding} ${name.value}`,
-    cells: [
-      name.value === "" ? "(no / or :)" : keyName(bytesOf(name)),
-      count(keys),
-      { text: bytes(size), bar: [{ share: size / all, tone: /** @type {const} */ ("live") }] },
-    ],
-  }));
-}
-
-/** @type {ListingKind} */
-export const USAGE = {
-  id: "usage",
-  columns: [...texts("Prefix"), ...numbers("Keys"), ...texts("Size")],
-  load() {
-    if (performance.now() - usage.atMs >= USAGE_EVERY_MS) {
-      usage.atMs = performance.now();
-      countUsage().catch((/** @type {Error} */ error) => {
-        Object.assign(usage, {
-          atMs: performance.now() - USAGE_EVERY_MS + 10_000,
-          note: `${error.message}.`,
-          rows: [],
-        });
-      });
-    }
-    return Promise.resolve(usage);
   },
 };
 

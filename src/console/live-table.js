@@ -29,6 +29,9 @@ import { element } from "./dom.js";
 
 /** @typedef {{ readonly title: string, readonly number?: boolean, readonly help?: string }} Column */
 
+/** Only a cell with such a word may break its lines within words. */
+const LONG_WORD = /\S{25}/;
+
 export class LiveTable {
   /** @readonly */
   root;
@@ -110,6 +113,7 @@ export class LiveTable {
       return;
     }
     const shown = element("bdi", { ...(tone ? { class: tone } : {}), ...(title ? { title } : {}) }, text);
+    if (LONG_WORD.test(text)) shown.classList.add("long");
     place?.replaceChildren(
       ...(bar === undefined ? [] : [barOf(bar)]),
       href === undefined ? shown : element("a", { href }, shown),

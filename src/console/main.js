@@ -12,7 +12,7 @@ import { latency, rate } from "./format.js";
 import { KeyList } from "./key-list.js";
 import { KeyView } from "./key-view.js";
 import { Listing } from "./listing.js";
-import { CLIENTS, EVENTS, HOT_KEYS, SLOW_COMMANDS, SLOW_GROUPS, USAGE, USERS } from "./listings.js";
+import { CLIENTS, EVENTS, HOT_KEYS, SLOW_COMMANDS, SLOW_GROUPS, USERS } from "./listings.js";
 import { LiveTable } from "./live-table.js";
 import { LOAD_OF_PREFIXES, LOAD_OF_USERS } from "./load-causes.js";
 import { historyOf, loadBetween } from "./load.js";
@@ -29,6 +29,7 @@ import {
   transactionRows,
   zonesText,
 } from "./node-tables.js";
+import { PrefixSizes } from "./prefix-sizes.js";
 import { copiesText, summaryOf } from "./summary.js";
 
 /** @typedef {import("../services/monitoring/cluster-report.ts").ClusterReport} ClusterReport */
@@ -56,12 +57,12 @@ const [nodeMessage, repairMessage] = [statusLine(), statusLine()];
 find("#nodes", HTMLElement).append(nodes.root, nodes.legend, nodeMessage);
 const verify = element("button", { type: "button", hidden: "" }, "Compare all replicas now");
 repair.root.append(verify, repairMessage);
-const keyList = new KeyList();
+const keyList = new KeyList(new PrefixSizes());
 const keyView = new KeyView();
 /** Only those of the visible view are refreshed. @type {Readonly<Record<string, readonly Pick<Listing, "refresh">[]>>} */
 const listings = {
   health: [new Listing(EVENTS)],
-  keys: [new Listing(HOT_KEYS), keyView, new Listing(USAGE)],
+  keys: [new Listing(HOT_KEYS), keyView],
   load: [new Listing(LOAD_OF_USERS), new Listing(LOAD_OF_PREFIXES)],
   clients: [new Listing(USERS), new Listing(CLIENTS)],
   slow: [new Listing(SLOW_GROUPS), new Listing(SLOW_COMMANDS)],
@@ -71,6 +72,8 @@ const listings = {
 let last = null;
 let lastMs = 0;
 let isPolling = false;
+/** Each further request would open the browser's dialog again, and count as a failed login. */
+let needsLogin = false;
 /** @type {ReturnType<typeof setTimeout> | undefined} */
 let timer;
 
@@ -85,7 +88,7 @@ function isPaused() {
 
 async function poll() {
   clearTimeout(timer);
-  if (isPolling || isPaused()) return;
+  if (isPolling || needsLogin || isPaused()) return;
   isPolling = true;
   try {
     const cluster = await getCluster(last === null || Date.now() - lastMs > HISTORY_AFTER_MS ? "?history" : "");
@@ -94,6 +97,7 @@ async function poll() {
     last = cluster;
   } catch (error) {
     if (!(error instanceof RequestError)) throw error;
+    needsLogin = error.status === 401;
     showNoNews(error.message);
   } finally {
     await refreshListings().finally(() => {
@@ -105,7 +109,8 @@ async function poll() {
 
 async function refreshListings() {
   const may = last?.user.may;
-  if (may !== undefined) await Promise.all((listings[viewOf(location.hash)] ?? []).map((one) => one.refresh(may)));
+  if (may !== undefined && !needsLogin)
+    await Promise.all((listings[viewOf(location.hash)] ?? []).map((one) => one.refresh(may)));
 }
 
 function showView() {
@@ -150,7 +155,8 @@ function show(cluster) {
 
 /** @param {string} why */
 function showNoNews(why) {
-  setText(summary, `No news: ${why}. Try the console of another node.`);
+  const remedy = needsLogin ? "Reload this page to log in." : "Try the console of another node.";
+  setText(summary, `No news: ${why}. ${remedy}`);
   summary.className = "bad";
   document.body.classList.add("stale");
   if (last === null) return;

@@ -10,7 +10,13 @@ export function summaryOf(cluster) {
   const votes = votesOf(cluster);
   if (slots.served === 0) return { tone: "bad", text: `${votes}; no key can be served here.` };
   if (slots.served < slots.total) return { tone: "bad", text: `${votes}; not all keys can be served.` };
+  const reports = cluster.nodes.flatMap(({ report }) => report ?? []);
+  const full = reports.filter(({ space, memory }) => space.level === "full" || memory.keys?.level === "full").length;
+  if (full > 0)
+    return { tone: "bad", text: `${votes}; writes are refused, because ${plural(full, "node is", "nodes are")} full.` };
   if (severities.includes("critical")) return { tone: "bad", text: `${votes}; some requests can fail.` };
+  if (reports.some(({ space }) => space.level === "hard"))
+    return { tone: "warn", text: `${votes}; writes wait for free space.` };
   return { tone: severities.length > 0 ? "warn" : "good", text: `${votes}; all keys can be read and written.` };
 }
 

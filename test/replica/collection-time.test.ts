@@ -201,11 +201,12 @@ describe("a steady pass on busy HDDs", () => {
     const keys = [HOT_RANGE, 500, 1500, 2500, 3500].map((range) => userKey(nameInRange("dead", range)));
     const hot = userKey(nameInRange("hot", HOT_RANGE));
     const outcomes = new Set<string>();
-    const writeAgain = (): void =>
+    const writeAgain = (): void => {
       cluster.write(0, hot, set("v"), ({ status }) => {
         outcomes.add(status);
         cluster.time.after(500, writeAgain);
       });
+    };
     writeAgain();
     for (const key of keys) {
       write(cluster, 0, key, set("x"));

@@ -5,7 +5,7 @@
  */
 import { DELIMITERS } from "../../services/keys/usage.ts";
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { clientBytes, DATABASES, databaseOf, userKey } from "../../base/key.ts";
+import { clientBytes, DATABASES, databaseKey, databaseOf } from "../../base/key.ts";
 import { formatAddress } from "../../config/index.ts";
 import { mapAfter, readKey } from "../../node/promises.ts";
 import { SLOTS } from "../../map/index.ts";
@@ -77,7 +77,7 @@ const ROUTES: readonly Route[] = [
     run: (call) => loadReport(call.queries, call.user.rights),
   },
   { path: "/v1/hotkeys", methods: READING, needs: "hotkeys", run: hotKeysReport },
-  { path: "/v1/usage", methods: READING, query: ["prefix="], run: usageReport },
+  { path: "/v1/usage", methods: READING, query: ["prefix=", "database="], run: usageReport },
   { path: "/v1/scan", methods: READING, query: ["match=", "database=", "cursor="], run: scanReport },
   { path: CONTENTS_PATH, methods: READING, query: ["database=", "hex=", "from=", "long"], run: contentsReport },
   { path: PLOG_PATH, methods: READING, query: ["database=", "hex=", "read"], run: plogReport },
@@ -178,11 +178,12 @@ async function hotKeysReport({ queries, user }: Call): Promise<HotKeysReport> {
 }
 
 async function usageReport({ context, target, user, permit }: Call): Promise<UsageReport> {
-  permit(["scan", "0"]);
-  if (user.rights.visibleKeys(0) !== undefined)
+  const database = databaseIn(target);
+  permit(["scan", "0"], database);
+  if (user.rights.visibleKeys(database) !== undefined)
     throw new HttpError(403, "NOPERM", "only a user who may read all keys sees their sizes");
   if (context.node === null) throw recovering();
-  const prefix = userKey(Buffer.from(target.query.get("prefix") ?? "").toString("latin1"));
+  const prefix = databaseKey(database, Buffer.from(target.query.get("prefix") ?? "").toString("latin1"));
   const rows = await context.node.usage.ofAll({ prefix, delimiters: DELIMITERS });
   if ("code" in rows) throw new HttpError(rows.code === "ERR" ? 400 : 503, rows.code, rows.message);
   return {

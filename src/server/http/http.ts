@@ -53,6 +53,7 @@ const PATHS = [
   "/v1/slowlog",
   "/v1/load",
   "/v1/hotkeys",
+  "/v1/usage",
   "/v1/scan",
   "/v1/plog/NAME",
   "/v1/contents/NAME",
@@ -260,10 +261,14 @@ export class HttpListener {
 }
 
 /** A browser shows this when its user cancels the dialog for the login. */
-function explainLogin({ status, message }: HttpError): string {
+function explainLogin({ status, code, message }: HttpError): string {
   if (status !== 401) return `The console cannot be shown now: ${message}.\n`;
+  const cause =
+    code === "WRONGPASS"
+      ? "The name or the password is wrong, or the user is disabled."
+      : "The console needs a login with the name and the password of a user.";
   return (
-    "The console needs a login with the name and the password of a user. To try again, reload this page.\n" +
+    `${cause} To try again, reload this page.\n` +
     "The name must not be empty. If your Redis clients send only a password, the name is: default\n"
   );
 }

@@ -395,7 +395,7 @@ interface StreamGroupReport {
   readonly lastId: string;
 }
 
-/** GET /v1/usage: the keys and bytes of each prefix in database 0, the largest first. */
+/** GET /v1/usage: the keys and bytes of each prefix in one database, the largest first. */
 export interface UsageReport {
   readonly prefixes: readonly {
     readonly name: HotKeysReport["keys"][number]["name"];

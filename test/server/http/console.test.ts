@@ -11,7 +11,7 @@ import { diskRows, memoryRows, repairRows } from "../../../src/console/node-tabl
 import { copiesText, summaryOf } from "../../../src/console/summary.js";
 import { PLOGDB_VERSION } from "../../../src/services/common/version.ts";
 import { problemsOfCluster } from "../../../src/services/monitoring/problems.ts";
-import type { ClusterReport, NodeReport } from "../../../src/services/monitoring/cluster-report.ts";
+import type { ClusterReport, NodeReport, UsageReport } from "../../../src/services/monitoring/cluster-report.ts";
 import { Browser, hasChromium, NO_CHROMIUM, type Page } from "../../support/browser.mjs";
 import { until } from "../../support/processes.mjs";
 import { userEntry } from "../harness.ts";
@@ -289,10 +289,88 @@ describe.skipIf(!hasChromium)(`the console in a browser${NO_CHROMIUM}`, () => {
     };
     for (const logins of [[], [["default", "wrong"]], [["", "secret"]]] satisfies [string, string][][]) {
       const page = await visit(...logins);
-      await page.shows("The console needs a login");
+      await page.shows(logins.length === 0 ? "The console needs a login" : "The name or the password is wrong");
       expect(await page.text()).toMatch(/^.*reload this page\.\n.*must not be empty.*the name is: default\s*$/);
     }
     await (await visit(["default", "wrong"], ["default", "secret"])).shows("As n1 sees it", "#updated");
+  });
+
+  it("works with a password in its address, and says when that has changed", async () => {
+    const cluster = await TestCluster.start(1, WITH_SECRET);
+    const client = cluster.connect(0);
+    await client.must("ACL", "SETUSER", "ann", "on", ">first", "~*", "+@all");
+    await client.must("AUTH", "ann", "first");
+    await client.must("ACL", "SETUSER", "default", "off");
+    const page = await browser.openPage();
+    await page.answerLogins([]);
+    await page.open(`http://ann:first@127.0.0.1:${cluster.servers[0]?.http?.port}/#keys`);
+    await page.shows("As n1 sees it", "#updated");
+    await page.shows("0 keys.", "#key-list");
+    await client.must("ACL", "SETUSER", "ann", "resetpass", ">second");
+    await page.shows("the password is wrong, or has changed. Reload this page to log in.", "#summary");
+  });
+
+  it("counts the prefixes anew with each list, in its database, and below a prefix that all keys share", async () => {
+    const { cluster, client, page } = await openView("#keys", []);
+    const isStored = (database: number, keys: number) =>
+      until("the console's node has the keys", async () => {
+        const { prefixes } = (await (await cluster.fetch(0, `/v1/usage?database=${database}`)).json()) as UsageReport;
+        return prefixes.reduce((sum, one) => sum + one.keys, 0) === keys;
+      });
+    await page.shows("Database 0 had no keys. Counted at ", "#usage");
+    await client.must("MSET", "one:1", "v", "two:1", "v");
+    await isStored(0, 2);
+    await click(page, "#key-list button", "List");
+    await page.shows("two:\t1", "#usage");
+
+    await client.must("SELECT", "3");
+    await client.must("MSET", "app:big:1", "x".repeat(5000), "app:big:2", "v", "app:small:1", "v", "app:own", "v");
+    await client.must("EVAL", "redis.call('SET', 'app:big:' .. string.char(255), 'v')", "0");
+    await isStored(3, 5);
+    await enter(page, "database", "3");
+    await page.shows("One copy of database 3 below app:.", "#usage");
+    expect(await page.text("#usage tbody")).toMatch(/^app:big:\t3\s+4\.9 KiB\napp:small:\t1.*\napp: \(no further/s);
+    await page.shows("app:\n5 keys", "#key-list ul");
+    await picture(page, "prefixes");
+    await click(page, "#usage a", "app:big:");
+    await page.shows("3 keys.", "#key-list");
+    await page.shows("below app:big:.", "#usage");
+    await expectNoMarkup(page);
+  });
+
+  it("says that a partial list has gaps, and fills them on request", { tags: "slow" }, async () => {
+    const cluster = await TestCluster.start(1);
+    await cluster.fill(
+      0,
+      Array.from({ length: 12_000 }, (_, at) => [`k${at}`, "v"] as const),
+    );
+    const page = await browser.openPage();
+    await page.open(`http://127.0.0.1:${cluster.servers[0]?.http?.port}/#keys`);
+    await page.shows("any part of this list can have gaps", "#key-list");
+    await click(page, "#key-list button", "More");
+    await page.shows("12,000 keys; 100 of 12,000 rows", "#key-list");
+    expect(await page.text("#key-list")).not.toContain("gaps");
+    const names = await page.value("[...document.querySelectorAll('#key-list li a')].map((one) => one.textContent)");
+    expect(names).toEqual(Array.from({ length: 100 }, (_, at) => `k${at}`));
+  });
+
+  it("keeps words whole in a narrow window, and the place of a reader in a value that changes", async () => {
+    const long = (last: string) => `${"line\n".repeat(500)}${last}`;
+    const { client, page } = await openView("", [`SET text ${long("first")}`], { width: 870 });
+    await page.value("for (const one of document.querySelectorAll('.folded')) one.open = true");
+    const brokenWords = `[...document.querySelectorAll("tbody bdi")]
+      .filter((one) => /^[\\w.,:]+$/.test(one.textContent) && one.getClientRects().length > 1)
+      .map((one) => one.textContent)`;
+    expect(await page.value(brokenWords)).toEqual([]);
+    expect(await page.value("document.documentElement.scrollWidth")).toBe(870);
+
+    await click(page, "#views a", "Keys");
+    await enter(page, "key", "text");
+    await page.shows("first", "#key-result");
+    await page.value("document.querySelector('#key pre').scrollTop = 700");
+    await client.must("SET", "text", long("second"));
+    await page.shows("second", "#key-result");
+    expect(await page.value("document.querySelector('#key pre').scrollTop")).toBe(700);
   });
 
   it("follows a key, lists anew after a return, and shows nothing as current once its node is gone", {
@@ -489,7 +567,15 @@ describe("what needs attention", () => {
     ]);
     expect(summaryOf(healthy).tone).toBe("good");
     expect(summaryOf({ ...healthy, slots: { served: 1, total: 16_384 } }).text).toMatch(/not all keys can be served/);
-    const problems = [{ kind: "full", severity: "critical", text: "", remedy: "" } as const];
+    const atLevel = (level: string) => {
+      const nodes = [{ ...first, report: { ...first.report, space: { ...space, level } } as NodeReport }, ...others];
+      return summaryOf({ ...healthy, nodes });
+    };
+    expect([atLevel("hard"), atLevel("full")]).toEqual([
+      { tone: "warn", text: "All 3 nodes vote; writes wait for free space." },
+      { tone: "bad", text: "All 3 nodes vote; writes are refused, because 1 node is full." },
+    ]);
+    const problems = [{ kind: "diverged", severity: "critical", text: "", remedy: "" } as const];
     expect(summaryOf({ ...healthy, problems })).toEqual({
       tone: "bad",
       text: "All 3 nodes vote; some requests can fail.",
