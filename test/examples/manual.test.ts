@@ -13,7 +13,12 @@ import { temporaryDirectory } from "../support/temporary-directory.ts";
 import { projectPaths } from "../tidy/project.ts";
 
 /** Their programs need servers, and run in the tests of these pages. */
-const TESTED_ELSEWHERE = ["docs/use/ioredis.md", "docs/use/node-redis.md", "docs/operate/deploy.md"];
+const TESTED_ELSEWHERE = [
+  "docs/use/ioredis.md",
+  "docs/use/node-redis.md",
+  "docs/use/guide.md",
+  "docs/operate/deploy.md",
+];
 const BLOCKS = projectPaths()
   .filter((page) => /^docs.*\.md$/.test(page) && !TESTED_ELSEWHERE.includes(page))
   .flatMap((page) => blocksOf(page).flatMap(({ language, text }) => (language === "js" ? text : [])));
