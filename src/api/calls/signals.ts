@@ -1,4 +1,4 @@
-/** The option `signal` of reads. It ends the wait of the caller. A read has no effect, so its node needs no notice. */
+/** Ends calls by signals. That of a read ends only the wait of its caller: a read has no effect, so its node needs no notice. */
 import { isOptions } from "../../config/known-options.ts";
 import { ownError } from "../errors.ts";
 import { signalOf } from "../node/arguments.ts";
@@ -25,6 +25,19 @@ export function onAbort(signal: AbortSignal, listener: () => void): () => void {
   return () => {
     if (all.delete(listener) && all.size === 0) signal.removeEventListener("abort", callAll);
   };
+}
+
+/** Aborts the result when one of the signals is aborted. Aborting the result removes its listeners from them. */
+export function abortedBy(...signals: readonly (AbortSignal | undefined)[]): AbortController {
+  const result = new AbortController();
+  for (const signal of signals) {
+    if (signal === undefined || result.signal.aborted) continue;
+    const abort = (): void => result.abort(signal.reason);
+    signal.addEventListener("abort", abort);
+    result.signal.addEventListener("abort", () => signal.removeEventListener("abort", abort));
+    if (signal.aborted) abort();
+  }
+  return result;
 }
 
 /** The reason reaches the caller unchanged, also if it is a PlogError, as that of a lock is. */

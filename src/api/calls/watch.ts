@@ -11,6 +11,7 @@ import type { KeyVersion } from "../../services/keys/ranges.ts";
 import { problemError, shownName } from "../errors.ts";
 import { traced } from "./caller.ts";
 import type { SharedWaits } from "./shared-waits.ts";
+import { abortedBy } from "./signals.ts";
 
 export interface WatchOptions {
   /** Only keys that begin with these bytes. Default: all keys. */
@@ -77,19 +78,6 @@ const ABSENT = { value: null, version: 0, expiresAtMs: undefined } as const;
 
 function stateOf(key: Key, found: Found): KeyState {
   return { key: nameOf(key), ...(found ?? ABSENT) };
-}
-
-/** Aborts the result when one of the signals is aborted. Aborting the result removes its listeners from them. */
-export function abortedBy(...signals: readonly (AbortSignal | undefined)[]): AbortController {
-  const result = new AbortController();
-  for (const signal of signals) {
-    if (signal === undefined || result.signal.aborted) continue;
-    const abort = (): void => result.abort(signal.reason);
-    signal.addEventListener("abort", abort);
-    result.signal.addEventListener("abort", () => signal.removeEventListener("abort", abort));
-    if (signal.aborted) abort();
-  }
-  return result;
 }
 
 /** `next` must settle soon after `ended` is aborted. */

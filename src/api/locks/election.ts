@@ -4,6 +4,7 @@ import { PlogError } from "../../base/plog-error.ts";
 import { refuseSurplusArguments } from "../../callers/no-options.ts";
 import { MAX_LOCK_VALUE_BYTES } from "../../values/lock-value.ts";
 import { tracedCall } from "../calls/caller.ts";
+import { type ReadOptions, unlessAborted } from "../calls/signals.ts";
 import { shownName } from "../errors.ts";
 import { checkOptions, signalOf } from "../node/arguments.ts";
 import { mapWatch, type Watch, type WatchHost, watchKey, type WatchOptions } from "../calls/watch.ts";
@@ -64,9 +65,11 @@ export class NodeElection {
    * await election.leader(); // => { value: "n1", token: 1 }
    * ```
    */
-  async leader(): Promise<Leader | null> {
+  async leader(options: ReadOptions = {}): Promise<Leader | null> {
+    checkOptions("leader", options, { signal: true });
+    const signal = signalOf(options.signal);
     const read = async (): Promise<Leader | null> => leaderIn((await this.#watches.read(this.#key))?.value ?? null);
-    return tracedCall("leader", shownName(this.#key), read);
+    return tracedCall("leader", shownName(this.#key), () => unlessAborted(signal, read));
   }
 
   /**
@@ -99,4 +102,4 @@ function leaderIn(bytes: Uint8Array | null): Leader | null {
   return { value: Buffer.from(value, "latin1").toString(), token };
 }
 
-refuseSurplusArguments(NodeElection.prototype, { campaign: 2, leader: 0, observe: 1 });
+refuseSurplusArguments(NodeElection.prototype, { campaign: 2, leader: 1, observe: 1 });

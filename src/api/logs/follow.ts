@@ -1,6 +1,6 @@
 /** `logs.follow`: a state machine whose `apply` waits until a loop has taken the entry. */
 import type { LogPosition } from "../../executor/logs/log-calls.ts";
-import { abortedBy } from "../calls/watch.ts";
+import { abortedBy } from "../calls/signals.ts";
 import { wholeOf } from "./arguments.ts";
 import type { LogHost } from "./host.ts";
 import { startMachine } from "./state-machine.ts";

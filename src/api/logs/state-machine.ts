@@ -11,7 +11,7 @@ import { type Done, type LogPosition, ok } from "../../executor/logs/log-calls.t
 import { WrongKind } from "../../values/errors.ts";
 import { callError } from "../errors.ts";
 import { checkOptions } from "../node/arguments.ts";
-import { abortedBy } from "../calls/watch.ts";
+import { abortedBy } from "../calls/signals.ts";
 import { bufferOf, entityOf, keyOf, snapshotOf, wholeOf } from "./arguments.ts";
 import { type LogHost, resultOf } from "./host.ts";
 import type { AppliedIndex, StateMachine, StateMachineOptions } from "./types.ts";

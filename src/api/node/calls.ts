@@ -12,7 +12,7 @@ import type { Keyspace } from "../../values/keyspace.ts";
 import type { KeyTurns } from "./key-turns.ts";
 import type { RunOnKey, Waiting } from "./structures/common.ts";
 import type { WriteOrder } from "./write-order.ts";
-import { abortedBy } from "../calls/watch.ts";
+import { abortedBy } from "../calls/signals.ts";
 
 const DOWN = { status: "not-applied", code: "LOADING", message: "the node does not serve" } as const;
 const DIED = { status: "unknown", message: "the node died before it answered" } as const;

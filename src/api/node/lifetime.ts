@@ -13,7 +13,7 @@ import type { ServingNode } from "./serving.ts";
 import type { OpenNode } from "./open-node.ts";
 import type { StartGate } from "./start-gate.ts";
 import { WriteOrder } from "./write-order.ts";
-import { abortedBy } from "../calls/watch.ts";
+import { abortedBy } from "../calls/signals.ts";
 
 /** What the error of a refused call says about its outcome. A read has none. */
 type Doubt = "not-applied" | undefined;

@@ -1,5 +1,5 @@
 /** Reads, writes and waits of one string. They go to the replicas of its key, and to the executor only for pages. */
-import { abortedBy } from "../calls/watch.ts";
+import { abortedBy } from "../calls/signals.ts";
 import { endLoan } from "../../base/byte-pool.ts";
 import type { Key } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";

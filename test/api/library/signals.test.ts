@@ -22,6 +22,8 @@ const READS: readonly ((db: PlogDatabase, options: ReadOptions) => Promise<unkno
   (db, options) => db.stream("s").size(options),
   (db, options) => db.logs.read("log", { limit: 1, ...options }),
   (db, options) => db.logs.info("log", options),
+  (db, options) => db.election("e").leader(options),
+  (db, options) => db.transaction((tx) => tx.range({ prefix: "w", ...options }).toArray(), options),
   (db, options) => db.transaction((tx) => tx.get("warm"), options),
 ];
 
@@ -94,4 +96,15 @@ onNodeAndClient("an abort ends a transaction whose function hangs, and its later
   resume(null);
   await sim.sleep(100);
   expect([late, await db.getMany(["first", "second"])]).toMatchObject([{ code: "INVALID" }, [null, null]]);
+});
+
+onNodeAndClient("a transaction commits although it has given up one of its reads", async ({ db }) => {
+  await db.transaction(async (tx) => {
+    const abort = new AbortController();
+    await tx.set("result", "v");
+    const read = tx.get("warm", { signal: abort.signal });
+    abort.abort(REASON);
+    await expect(read).rejects.toBe(REASON);
+  });
+  expect([String(await db.get("result")), await db.set("warm", "free")]).toEqual(["v", 2]);
 });
