@@ -10,7 +10,7 @@ import { type RequestName, ruleOf } from "../calls/rules.ts";
 import { checkCallLimits } from "./call-limits.ts";
 import { type Connection, type Exchange, lostError } from "./connection.ts";
 import type { Nodes } from "./nodes.ts";
-import { type Flow, flowOf, REQUEST_HEAD } from "./protocol.ts";
+import { appendsNeedUpgrade, type Flow, flowOf, REQUEST_HEAD } from "./protocol.ts";
 import { Encoder } from "./values.ts";
 
 /** What an unanswered request takes besides its bytes. */
@@ -55,6 +55,8 @@ class Call implements Exchange {
   lostTick: number | null = null;
   /** It is not sent while this returns true. */
   isHeld: (() => boolean) | null = null;
+  /** A node of 0.10.0 only answers that it does not understand it. */
+  needsUpgrade = false;
   /** It was cancelled for this reason. */
   abort: { readonly reason: unknown } | null = null;
   resolve: (result: unknown) => void = ignore;
@@ -81,7 +83,8 @@ class Call implements Exchange {
   }
 
   onError(error: Error): void {
-    this.#owner.onFailure(this, error, reasonToRepeat(error));
+    const isTooNew = this.needsUpgrade && error instanceof TypeError && this.connection?.state?.lineage === undefined;
+    this.#owner.onFailure(this, isTooNew ? appendsNeedUpgrade() : error, reasonToRepeat(error));
   }
 
   onLost(reason: string, mayHaveRun: boolean): void {
@@ -140,6 +143,7 @@ export class Dispatcher {
       sinceTick,
     });
     call.isHeld = isHeld;
+    call.needsUpgrade = name === "batch" && values.length > 2;
     const result = new Promise((resolve, reject) => {
       call.resolve = resolve;
       call.reject = reject;

@@ -35,6 +35,11 @@ export function tooManyPrefixes(): PlogError {
   );
 }
 
+export function appendsNeedUpgrade(): PlogError {
+  const text = "appends in batches and transactions, and `results`, need plogdb 0.11.0 or later; upgrade all nodes";
+  return new PlogError("INVALID", text, "not-applied");
+}
+
 /** A large request goes alone. */
 export function fits(window: { readonly requests: number; readonly bytes: number }, bytes: number): boolean {
   return window.requests === 0 || (window.requests < WINDOW.requests && window.bytes + bytes <= WINDOW.bytes);

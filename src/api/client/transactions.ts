@@ -8,7 +8,7 @@ import { ruleOf } from "../calls/rules.ts";
 import type { Connection } from "./connection.ts";
 import { reasonToRepeat } from "./dispatcher.ts";
 import type { Nodes } from "./nodes.ts";
-import { Fifo, type RunEnd } from "./protocol.ts";
+import { appendsNeedUpgrade, Fifo, type RunEnd } from "./protocol.ts";
 import { Decoder, Encoder } from "./values.ts";
 
 /** Further transactions of the client wait before their function begins. */
@@ -121,6 +121,7 @@ class Session {
       // A node of 0.10.0 would only answer that it does not understand the request.
       if (name === "range" && connection.state?.lineage === undefined)
         throw new PlogError("INVALID", NEEDS_UPGRADE, "not-applied");
+      if (name === "logs.append" && connection.state?.lineage === undefined) throw appendsNeedUpgrade();
       return connection.request("tx.call", [this.#id, name, sent], "transactions");
     };
     if (this.connection !== null && this.#isOpen) return (await send(this.connection, values)) as never; // the node answers this request

@@ -1,6 +1,8 @@
 // Appends to logs in batches and transactions (A1 to A6), and reading a log newest first.
 import { describe, expect, expectTypeOf, it, onTestFinished, vi } from "vitest";
 import { ExecutorCalls } from "../../../src/api/node/calls.ts";
+import { ClientAnswers } from "../../../src/api/sessions/answers.ts";
+import { NodeStates } from "../../../src/api/sessions/node-state.ts";
 import {
   type NodeBatchOperation,
   type NodeTransaction,
@@ -9,6 +11,7 @@ import {
   type Simulation,
   simulate,
 } from "../../../src/api/simulation.ts";
+import { Trips } from "../../../src/executor/hosts/trips.ts";
 import { LogCalls } from "../../../src/executor/logs/log-calls.ts";
 import { Log } from "../../../src/values/structures/log.ts";
 import { withSixNodes } from "./six-nodes.ts";
@@ -311,6 +314,26 @@ it("reads the entries that a trim leaves while it reads newest first", () =>
     await expect(newest()).rejects.toMatchObject({ code: "FOREIGN" });
   }));
 
+it("names the upgrade that a node of 0.10.0 needs", () =>
+  simulate({ faults: [] }, async (sim) => {
+    const { next } = NodeStates.prototype;
+    const spies = [
+      vi.spyOn(NodeStates.prototype, "next").mockImplementation(function (this: NodeStates, ...values) {
+        const { lineage: _lineage, allTellLineage: _all, ...older } = next.apply(this, values);
+        return older;
+      }),
+      vi
+        .spyOn(ClientAnswers.prototype, "answer")
+        .mockImplementation(() => Promise.reject(new TypeError("not understood"))),
+    ];
+    onTestFinished(() => spies.forEach((spy) => spy.mockRestore()));
+    const db = await sim.connect();
+    const refusal = { ...INVALID, message: expect.stringContaining("upgrade all nodes") };
+    await expect(db.batch([append("a")])).rejects.toMatchObject(refusal);
+    spies[1]?.mockRestore();
+    await expect(db.transaction((tx) => tx.logs.append("room", "a"))).rejects.toMatchObject(refusal);
+  }));
+
 it("counts each message once if all six nodes send it, with keys in several groups", () =>
   withSixNodes(async (sim, node) => {
     const counters = ["a", "b", "c"].map((key) => ({ type: "hash.increment", key, field: "room" }) as const);
@@ -319,6 +342,12 @@ it("counts each message once if all six nodes send it, with keys in several grou
       for (let at = 1; at <= 8; at++) indexes.push((await db.batch([append(`m${at}`), ...counters], RESULTS))?.[0]);
       return indexes;
     };
+    const trips = vi.spyOn(Trips.prototype, "begin");
+    onTestFinished(() => trips.mockRestore());
     for (const indexes of await Promise.all(sim.nodes.map(send))) expect(indexes).toEqual([1, 2, 3, 4, 5, 6, 7, 8]);
     for (const { key } of counters) expect(await node.hash(key).increment("room", 0)).toBe(8n);
+    // A host of 0.10.0 begins with a loop over `checks`, and must throw there (A6).
+    expect(new Set(trips.mock.calls.map(([{ call }]) => "checks" in Object(call.pack?.("whole"))))).toEqual(
+      new Set([false]),
+    );
   }));
