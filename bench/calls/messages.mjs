@@ -11,18 +11,22 @@ async function inBatch(db, requestId) {
   return (await db.batch(operations, { results: true }))[0];
 }
 
-/** Without a log, it needs keys for the number, the message and the request id. */
+/**
+ * Without a log, it needs keys for the number, the message and the request id. Its first key is the contended one, so that all
+ * senders use one node. That is the cheapest order.
+ */
 function inTransaction(db, requestId) {
   return db.transaction(async (tx) => {
-    const known = await tx.get(`request/${requestId}`);
+    const [last, known] = await tx.getMany(["last/8", `request/${requestId}`]);
     if (known !== null) return Number(Buffer.from(known));
-    const number = await tx.increment("last/8");
+    const number = Number(Buffer.from(last ?? "0")) + 1;
     await Promise.all([
+      tx.set("last/8", String(number)),
       tx.set(`message/8/${number}`, TEXT),
       tx.set(`request/${requestId}`, String(number)),
       ...READERS.map((reader) => tx.hash(`unread/${reader}`).increment("room/8")),
     ]);
-    return Number(number);
+    return number;
   });
 }
 
