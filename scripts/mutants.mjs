@@ -14,6 +14,7 @@ const SUITES = [
   "swarm/mutants/collection-mutants.ts",
   "nodes/mutants.ts",
   "fast/mutants.ts",
+  "messages/mutants.ts",
 ];
 
 const { only, effort, list, json } = npmScript(
@@ -44,7 +45,7 @@ for (const suite of suites) {
   for (const { name, rule } of suite.mutants) {
     if (only !== undefined && only !== name && !(only.endsWith("*") && name.startsWith(only.slice(0, -1)))) continue;
     const started = performance.now();
-    const kill = suite.kill(name, effort, lastSeeds[`${suite.name} ${name}`]);
+    const kill = await suite.kill(name, effort, lastSeeds[`${suite.name} ${name}`]);
     if (kill?.seed !== undefined) storeInTable(seedsFile, `${suite.name} ${name}`, kill.seed);
     const seconds = ((performance.now() - started) / 1000).toFixed(1);
     const outcome =

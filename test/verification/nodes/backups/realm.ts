@@ -38,13 +38,14 @@ type Executor = (resolve: Settle, reject: Settle) => void;
 const SOURCES = fileURLToPath(new URL("../../../../src", import.meta.url));
 
 /** Removes the types of a module, and turns its imports and exports into the body of a function. */
-function asFunctionBody(path: string): string {
+export function asFunctionBody(path: string): string {
   const { code } = transformSync(path, readFileSync(path, "utf8"));
   const names: string[] = [];
   const body = code
     .replaceAll(/^import (\{[^}]*\}) from ("[^"]+");/gm, (_, list: string, from: string) => {
       return `const ${list.replaceAll(" as ", ": ")} = require(${from});`;
     })
+    .replaceAll(/^import ("[^"]+");/gm, "require($1);")
     .replaceAll(/^export ((?:async )?(?:function\*?|const|class) (\w+))/gm, (_, declaration: string, name: string) => {
       names.push(name);
       return declaration;
