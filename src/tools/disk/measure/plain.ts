@@ -16,7 +16,7 @@ const POLL_MS = 50;
 export interface Outcome {
   readonly timings: Timings;
   /** The failure that has ended the job. */
-  readonly error?: Error;
+  readonly error?: unknown;
 }
 
 interface DiskRecord {

@@ -90,7 +90,7 @@ function trackSteps({ reads, hdds }: NonNullable<Workload["tracks"]>): DiskStep[
       const recorded = withRegions(job, (region) => ({ ...region, failures: disk.failures }));
       for (const { timings, error } of await runPlain(recorded, control)) {
         disk.add(measurementOf("plain", job, timings));
-        if (error !== undefined) throw error;
+        if (error instanceof Error) throw error;
       }
     },
   }));
