@@ -31,4 +31,9 @@ it("removes, consumes and checkpoints on a full store, also if that writes far m
     expect(await hash.delete(name)).toBe(1);
   }
   expect([await hash.size(), await list.size()]).toEqual([2500, 2999]);
+  await node.deletePrefix("ballast 1");
+  const { fence } = await node.lock("lock", { ttlMs: 600_000 });
+  await untilFull();
+  expect(await node.deletePrefix("ballast", { fence })).toBeGreaterThan(100);
+  expect(await node.keys({ prefix: "ballast" }).toArray()).toEqual([]);
 });

@@ -1,12 +1,16 @@
 /** The caller's side of `deletePrefix`: it lists page by page, and a node deletes each page. So it outlives the node that a client uses. */
+import type { Key } from "../../base/key.ts";
+import { PROTOCOL_19, releasesWith } from "../../base/levels.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import { isOptions } from "../../config/known-options.ts";
 import { RANKS } from "../../values/key-lists.ts";
 import { checkOptions, invalid, keyOf } from "../node/arguments.ts";
 import { commandOfOperation, type Fence } from "../node/batch.ts";
 import type { Pages } from "../node/keys.ts";
-import type { HeldFence } from "../node/ranges/deletions.ts";
+import { allWrites, type HeldFence } from "../node/ranges/deletions.ts";
 import type { Ask } from "./backend.ts";
+
+const NEEDS_UPGRADE = `a fence needs ${releasesWith(PROTOCOL_19)} at all nodes; upgrade them`;
 
 export interface DeletePrefixOptions {
   /** The `fence` of a lock. Each key is deleted only while the lock is held with its token. The key of the lock itself stays. */
@@ -27,13 +31,25 @@ export function fenceIn(options: DeletePrefixOptions): HeldFence | null {
 /** Counts the keys that existed. Null: the fence has stopped it. An error after the first deletion leaves the outcome unknown. */
 export async function deleteAll(pages: Pages, ask: Ask, fence: HeldFence | null): Promise<number | null> {
   let count = 0;
+  /** False: the fence has stopped it. */
+  const deletePage = async (keys: readonly Key[]): Promise<boolean> => {
+    try {
+      const deleted = await ask("deleteKeys", keys, fence);
+      count += deleted ?? 0;
+      return deleted !== null;
+    } catch (error) {
+      // That is the answer of a node of 0.10.0 to a request that it does not know.
+      if (!(error instanceof TypeError)) throw error;
+      if (fence !== null) throw new PlogError("INVALID", NEEDS_UPGRADE, "not-applied", error);
+    }
+    await allWrites(keys.map((key) => ask("delete", key).then((existed) => (count += Number(existed)))));
+    return true;
+  };
   try {
     for (let cursor = 0; cursor !== RANKS;) {
       const { keys, next } = await pages(cursor);
       const others = keys.filter((key) => key !== fence?.key);
-      const deleted = others.length === 0 && fence === null ? 0 : await ask("deleteKeys", others, fence);
-      if (deleted === null) return null;
-      count += deleted;
+      if ((others.length > 0 || fence !== null) && !(await deletePage(others))) return null;
       cursor = next;
     }
     return count;

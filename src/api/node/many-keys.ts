@@ -1,11 +1,10 @@
 /** The way of `getMany`, listings, ranges and watches of prefixes to the services of their node, real or simulated. */
 import { clientBytes, type Key, rawKey } from "../../base/key.ts";
-import { PlogError } from "../../base/plog-error.ts";
 import { runTask, type Task } from "../../base/task.ts";
 import { ownCopy } from "../../buffers/kept-buffers.ts";
 import type { ListProblem } from "../../executor/lists/list-loads.ts";
 import type { Found, Loaded } from "../../executor/transactions/commits.ts";
-import { ALL_SLOTS, type NameSpan } from "../../replica/group-names.ts";
+import { ALL_SLOTS } from "../../replica/group-names.ts";
 import { sleep } from "../../services/common/timers.ts";
 import { type PageQuery, type RangePage, readExpiring, readRange, spanOfPrefix } from "../../services/keys/ranges.ts";
 import type { Services } from "../../services/services.ts";
@@ -25,7 +24,7 @@ const HELD = { ...DOWN, message: RESTORING } as const;
 const UNCONFIRMED = { ...DOWN, code: "NOQUORUM", message: CUT_OFF.message } as const;
 const NOT_ADDED: ListProblem = { code: "LOADING", message: "this node has not been added to its cluster yet" };
 
-type Work<Page> = (services: Services) => Task<Page | ListProblem>;
+export type Work<Page> = (services: Services) => Task<Page | ListProblem>;
 
 export class ManyKeys {
   readonly #closed: AbortSignal;
@@ -63,40 +62,14 @@ export class ManyKeys {
     return this.#call(query.span, (services) => readRange(services, query));
   }
 
-  /** Work on these spans for a transaction, which has its own way into the node. ERR: the transaction cannot succeed. */
-  within<Page extends object>(calls: ExecutorCalls, spans: readonly NameSpan[], work: Work<Page>): Promise<Page> {
-    const { admit, enqueue, checkHold } = calls.host;
-    const run = async (): Promise<Page> => {
-      for (const call of spans.map((span) => ({ access: "read", keys: [], span }) as const)) checkHold(call);
-      const page = await this.#run(work);
-      if (!("code" in page)) return page;
-      throw new PlogError(page.code === "ERR" ? "INVALID" : page.code, page.message, "not-applied");
-    };
-    const [span] = spans;
-    return admit("read", () => enqueue({ access: "read", keys: [], ...(span && { span }) }, run));
-  }
-
-  /** Notes also end by themselves. */
-  endNotes(notedFor: string): void {
-    const end = ({ clusterKeys }: Services): Promise<void> =>
-      Promise.try(() => clusterKeys.unwatch({ name: notedFor }));
-    this.#node.withServices("keys", end).catch(() => undefined);
-  }
-
-  wallMs(): number {
-    return this.#node.service.now().wallMs;
-  }
-
-  random(): number {
-    return this.#node.random();
-  }
-
   /** Unlike a call, it waits for the start of the node without a limit, and `close` does not wait for it. */
   async listForWatch(query: PageQuery): Promise<RangePage> {
     while (!this.#closed.aborted && !this.#gate.isOpen) await sleep(this.#node.clock, READY_POLL_MS);
     if (this.#node.restoreHold.stops({ keys: [], span: query.span })) return this.#unlessRefused<RangePage>(HELD);
     if (this.#node.restoreHold.isUnconfirmed) return this.#unlessRefused<RangePage>(UNCONFIRMED);
-    return this.#unlessRefused(this.#closed.aborted ? DOWN : await this.#run((services) => readRange(services, query)));
+    return this.#unlessRefused(
+      this.#closed.aborted ? DOWN : await runListing(this.#node, (services) => readRange(services, query)),
+    );
   }
 
   /** The watch asks again for the keys that a restore holds. */
@@ -110,7 +83,7 @@ export class ManyKeys {
 
   async #load(keys: readonly Key[], mayHaveExpired: boolean): Promise<readonly Loaded[]> {
     if (mayHaveExpired) {
-      const first = await this.#run((services) => readExpiring(services, keys));
+      const first = await runListing(this.#node, (services) => readExpiring(services, keys));
       return "code" in first ? [DOWN] : first;
     }
     return new Promise((resolve) =>
@@ -127,7 +100,7 @@ export class ManyKeys {
     const run = async (): Promise<Page> => {
       this.#closed.throwIfAborted();
       this.#node.entrance.noteKey(rawKey(span.low));
-      return this.#unlessRefused(await this.#run(work));
+      return this.#unlessRefused(await runListing(this.#node, work));
     };
     return admit("read", () => enqueue({ access: "read", keys: [], span }, run));
   }
@@ -137,12 +110,12 @@ export class ManyKeys {
     this.#closed.throwIfAborted();
     throw problemError(`${page.code} ${page.message}`);
   }
+}
 
-  #run<Page>(work: Work<Page>): Promise<Page | ListProblem> {
-    return this.#node.withServices<Page | ListProblem>("keys", (services) => {
-      const { layout, config, clock } = services;
-      if (layout.ranges.length === 0 || !layout.nodeIds.includes(config.nodeId)) return Promise.resolve(NOT_ADDED);
-      return new Promise((resolve) => runTask(clock, work(services), resolve));
-    });
-  }
+export function runListing<Page>(node: ServingNode, work: Work<Page>): Promise<Page | ListProblem> {
+  return node.withServices<Page | ListProblem>("keys", (services) => {
+    const { layout, config, clock } = services;
+    if (layout.ranges.length === 0 || !layout.nodeIds.includes(config.nodeId)) return Promise.resolve(NOT_ADDED);
+    return new Promise((resolve) => runTask(clock, work(services), resolve));
+  });
 }

@@ -61,10 +61,12 @@ export class NodeBackend implements Backend {
     const host = { reach, clock, maxValueBytes, nowMs: () => this.nowMs() };
     const callsOf = (users: Parameters<Lifetime["entranceOf"]>[0]): ExecutorCalls =>
       new ExecutorCalls({ ...host, ...life.entranceOf(users) }, turns);
-    const calls = callsOf("calls");
-    const listings = new ManyKeys(node, calls, life.gate);
-    this.#transactionCalls = { first: callsOf("transactions"), reserved: callsOf("reservations"), listings };
-    this.#answer = askOf(answersOf(node, life, calls, listings, mostWaitBytes));
+    this.#transactionCalls = {
+      first: callsOf("transactions"),
+      reserved: callsOf("reservations"),
+      listings: open.rangeLists,
+    };
+    this.#answer = askOf(answersOf(node, life, callsOf("calls"), mostWaitBytes));
   }
 
   readonly ask: Ask = (name, ...values) => {
@@ -168,14 +170,9 @@ export class NodeBackend implements Backend {
   }
 }
 
-function answersOf(
-  node: ServingNode,
-  life: Lifetime,
-  calls: ExecutorCalls,
-  many: ManyKeys,
-  mostWaitBytes: number,
-): Answers {
+function answersOf(node: ServingNode, life: Lifetime, calls: ExecutorCalls, mostWaitBytes: number): Answers {
   const single = new SingleKeys(node, life, calls);
+  const many = new ManyKeys(node, calls, life.gate);
   return {
     ...sharedAnswers(calls.onKey),
     ...lockAnswers(node, life, calls),

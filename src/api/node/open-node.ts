@@ -1,6 +1,7 @@
 /** What all callers at one node share: its start, the turns on contested keys, and the reasons for which it serves no more. */
 import { PlogError } from "../../base/plog-error.ts";
 import { KeyTurns } from "./key-turns.ts";
+import { RangeLists } from "./ranges/range-lists.ts";
 import type { ServingNode } from "./serving.ts";
 import { StartGate } from "./start-gate.ts";
 
@@ -10,6 +11,7 @@ export class OpenNode {
   readonly node: ServingNode;
   readonly gate: StartGate;
   readonly turns: KeyTurns;
+  readonly rangeLists: RangeLists;
   /** Resolves if the node stops because of an error, or is removed. */
   readonly failed: Promise<PlogError>;
   /** Null while the node is a member, or waits to become one. It can be added again. */
@@ -20,6 +22,7 @@ export class OpenNode {
     this.node = node;
     this.gate = new StartGate(node);
     this.turns = new KeyTurns(node.clock);
+    this.rangeLists = new RangeLists(node);
     this.failed = new Promise((resolve) => {
       void node.failed.then((error) =>
         resolve((this.#stop = new PlogError(error.code, error.message, undefined, error))),

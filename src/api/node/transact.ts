@@ -13,7 +13,7 @@ import { thrownError } from "../errors.ts";
 import { TransactionAppends } from "../logs/transaction-appends.ts";
 import type { ExecutorCalls } from "./calls.ts";
 import { countLoaded, KeyDraft } from "./key-draft.ts";
-import type { ManyKeys } from "./many-keys.ts";
+import type { RangeLists } from "./ranges/range-lists.ts";
 import { RangeCheck } from "./ranges/range-check.ts";
 import { type RangedRun, RunRanges } from "./ranges/run-ranges.ts";
 import type { RunOnKey } from "./structures/common.ts";
@@ -34,7 +34,7 @@ type Ending<Result> = Committed<Result> | { readonly lost: readonly Key[]; reado
 export interface TransactionCalls {
   readonly first: ExecutorCalls;
   readonly reserved: ExecutorCalls;
-  readonly listings: ManyKeys;
+  readonly listings: RangeLists;
 }
 
 interface TransactOptions {
@@ -111,7 +111,7 @@ function withOutcome(cause: unknown): never {
 
 class Run implements RangedRun, Drafts {
   readonly calls: ExecutorCalls;
-  readonly listings: ManyKeys;
+  readonly listings: RangeLists;
   readonly drafts = new Map<Key, KeyDraft>();
   readonly appends = new TransactionAppends();
   loadedBytes = 0;
@@ -123,7 +123,7 @@ class Run implements RangedRun, Drafts {
   #ranges: RunRanges | null = null;
   #isOver = false;
 
-  constructor(calls: ExecutorCalls, listings: ManyKeys, reserved: ReadonlySet<Key>, rangeTurns: readonly Key[]) {
+  constructor(calls: ExecutorCalls, listings: RangeLists, reserved: ReadonlySet<Key>, rangeTurns: readonly Key[]) {
     this.calls = calls;
     this.listings = listings;
     this.#rangeTurns = rangeTurns;

@@ -10,7 +10,7 @@ import { type KeyFilter, NameFilter } from "../../values/key-lists.ts";
 const LIFE_MS = 120_000;
 const MOST_FILTERS = 1024;
 /** For the further patterns of one call, all keys of the database are noted. So it cannot use up the filters, or slow each write. */
-const MOST_FILTERS_OF_LIST = 32;
+export const MOST_FILTERS_OF_LIST = 32;
 /** Of the names that one filter has noted since they were last taken. */
 const MOST_BYTES = 4 << 20;
 const KEY_BYTES = 32;

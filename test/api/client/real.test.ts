@@ -75,6 +75,8 @@ it("has the rights of its user, until these are revoked", async () => {
       ]),
     () => db.transaction((tx) => tx.set("ann/2", "v").then(() => tx.hash("bob/1").size())),
     () => db.range({ gte: "ann/" }).toArray(),
+    () => db.transaction((tx) => tx.range({ gte: "ann/" }).toArray()),
+    () => db.deletePrefix("ann/"),
     () => db.keys().toArray(),
     () => db.usage(),
     () => db.watch({ prefix: "bob/" }).next(),
@@ -86,6 +88,22 @@ it("has the rights of its user, until these are revoked", async () => {
   await expect(db.get("ann/1")).rejects.toMatchObject({ code: "DENIED" });
   await wait;
   expect((await db.failed).code).toBe("DENIED");
+});
+
+it("needs the rights to each range until its commit, and to the key of a fence", async () => {
+  const { listen, admin } = await loneServer({ secret });
+  await admin.ask("ACL", "SETUSER", "ann", "on", ">password", "~a/*", "~b/*", "+@all");
+  const db = await client([listen], { user: "ann", password: "password" });
+  await db.set("b/1", "v");
+  const revoked = db.transaction(async (tx) => {
+    for (const prefix of ["a/", "b/"]) await tx.range({ prefix }).toArray();
+    await admin.ask("ACL", "SETUSER", "ann", "resetkeys", "~b/*");
+    await tx.delete("b/1");
+  });
+  await expect(revoked).rejects.toMatchObject({ code: "DENIED" });
+  const fence = { type: "fence", key: "a/lock", token: 1 } as const;
+  await expect(db.deletePrefix("b/", { fence })).rejects.toMatchObject({ code: "DENIED" });
+  expect(await db.deletePrefix("b/")).toBe(1);
 });
 
 it("gets no reports that name keys without SCAN, and can still follow one log", { tags: "slow" }, async () => {

@@ -1,7 +1,8 @@
 // `deletePrefix`: its fence, its batches, and its errors.
 import { expect, it, onTestFinished, vi } from "vitest";
 import { ExecutorCalls } from "../../../src/api/node/calls.ts";
-import { type PlogDatabase, PlogError } from "../../../src/api/simulation.ts";
+import { Deletion } from "../../../src/api/node/ranges/deletions.ts";
+import { type PlogDatabase, PlogError, simulate } from "../../../src/api/simulation.ts";
 import { withSixNodes } from "../library/six-nodes.ts";
 import { numbered, onBoth, put } from "./both.ts";
 
@@ -80,5 +81,17 @@ it("deletes the keys of all groups with a fence, also large ones", { tags: "slow
     for (const key of numbered("t/large", 30)) await node.set(key, "x".repeat(60_000));
     const { fence } = await node.lock("lock");
     expect([await node.deletePrefix("t/", { fence }), await countOf(node)]).toEqual([130, 0]);
+  });
+});
+
+it("deletes through a node that lacks the request, like one of 0.10.0, but not with a fence", async () => {
+  const old = vi.spyOn(Deletion.prototype, "run").mockRejectedValue(new TypeError("this node has no such call"));
+  onTestFinished(() => old.mockRestore());
+  await simulate({ faults: [] }, async (sim) => {
+    const db = await sim.connect();
+    await put(db, numbered("t/", 3));
+    const { fence } = await db.lock("lock");
+    await expect(db.deletePrefix("t/", { fence })).rejects.toMatchObject({ code: "INVALID", outcome: "not-applied" });
+    expect([await db.deletePrefix("t/"), await countOf(db)]).toEqual([3, 0]);
   });
 });

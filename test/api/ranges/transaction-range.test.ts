@@ -6,7 +6,9 @@ import { SpanGuard } from "../../../src/executor/lists/span-guard.ts";
 import type { NodeRangeOptions } from "../../../src/index.ts";
 import { ListNotes } from "../../../src/replica/gate/list-notes.ts";
 import { GroupNames } from "../../../src/replica/group-names.ts";
+import { ClusterKeys } from "../../../src/services/keys/cluster-keys.ts";
 import { Flush } from "../../../src/services/keys/flush.ts";
+import { ListWatch } from "../../../src/services/keys/list-watch.ts";
 import { withSixNodes } from "../library/six-nodes.ts";
 import { text } from "../outcomes.ts";
 import { namesOf, numbered, onBoth, put } from "./both.ts";
@@ -212,5 +214,37 @@ it("confirms more ranges than a member has filters for, and ends all notes", asy
       (begun.mock.contexts[at] as ListNotes).take((value as { id: string }).id),
     );
     expect(new Set(kept)).toEqual(new Set([null]));
+  });
+});
+
+it("lets the commits of a burst wait, so that members keep few notes", async () => {
+  let open = 0;
+  let most = 0;
+  const { watch, unwatch } = ClusterKeys.prototype;
+  spy(vi.spyOn(ClusterKeys.prototype, "watch")).mockImplementation(function (this: ClusterKeys) {
+    most = Math.max(most, ++open);
+    return watch.call(this);
+  });
+  spy(vi.spyOn(ClusterKeys.prototype, "unwatch")).mockImplementation(function (this: ClusterKeys, ended) {
+    open--;
+    unwatch.call(this, ended);
+  });
+  await simulate({ faults: [] }, async ({ nodes: [db] }) => {
+    const entered = await Promise.all(numbered("room/", 150).map((room) => enter(db as PlogDatabase, room, "/ann")));
+    expect(new Set(entered)).toEqual(new Set([true]));
+  });
+  expect([most, open]).toEqual([96, 0]);
+});
+
+it("writes nothing if a member keeps no notes for ranges, like one of 0.10.0", async () => {
+  const { onAnswers } = ListWatch.prototype;
+  spy(vi.spyOn(ListWatch.prototype, "onAnswers")).mockImplementation(function (this: ListWatch, [first, ...others]) {
+    onAnswers.call(this, [{ ...first, notes: undefined } as never, ...others]);
+  });
+  await simulate({ faults: [] }, async (sim) => {
+    const db = await sim.connect();
+    const refusal = { code: "INVALID", outcome: "not-applied", message: expect.stringContaining("0.11.0") as unknown };
+    await expect(enter(db, "room/", "ann")).rejects.toMatchObject(refusal);
+    expect(await db.has("room/ann")).toBe(false);
   });
 });

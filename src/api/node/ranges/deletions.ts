@@ -18,6 +18,14 @@ export interface HeldFence {
   readonly token: number;
 }
 
+/** Waits for all of them. Of their errors, it prefers one with an unknown outcome. */
+export async function allWrites(writes: readonly Promise<unknown>[]): Promise<void> {
+  const results = await Promise.allSettled(writes);
+  const errors = results.flatMap((result): unknown => (result.status === "rejected" ? result.reason : []));
+  if (errors.length > 0)
+    throw errors.find((error) => error instanceof PlogError && error.outcome === "unknown") ?? errors[0];
+}
+
 export class Deletion {
   readonly #calls: ExecutorCalls;
   readonly #single: SingleKeys;
@@ -75,10 +83,7 @@ export class Deletion {
     const remove = async (key: Key): Promise<void> => {
       if ((await this.#single.write(key, { kind: "delete" })).status === "ok") this.#count++;
     };
-    const results = await Promise.allSettled(keys.map(remove));
-    const errors = results.flatMap((result): unknown => (result.status === "rejected" ? result.reason : []));
-    if (errors.length > 0)
-      throw errors.find((error) => error instanceof PlogError && error.outcome === "unknown") ?? errors[0];
+    await allWrites(keys.map(remove));
   }
 
   /** False: the values are too large for one batch, and nothing was deleted. */

@@ -32,8 +32,11 @@ export class RangeCheck {
     const { listings, calls } = this.#run;
     const { clock } = calls.host;
     for (let tries = 1; ; tries++) {
-      const sinceMs = clock.tick();
-      const ending = await this.#try(confirm);
+      let sinceMs = 0;
+      const ending = await listings.inTurn(this.#reads.length, () => {
+        sinceMs = clock.tick();
+        return this.#try(confirm);
+      });
       if (ending !== "unsure") return ending;
       if (tries === MOST_TRIES) return null;
       // Two transactions that write into each other's ranges both fail. One of them must come first.

@@ -16,13 +16,13 @@ import { entriesIn, sortedKeys } from "../../../storage/sorted-keys.ts";
 import { type Content, type KeyState, shownKind } from "../../../values/content.ts";
 import type { Keyspace } from "../../../values/keyspace.ts";
 import { countLoaded, failRun, type KeyDraft, type RunState } from "../key-draft.ts";
-import type { ManyKeys } from "../many-keys.ts";
+import type { RangeLists } from "./range-lists.ts";
 
 /** What a run holds for a found key, besides its name. */
 const KEY_BYTES = 32;
 
 export interface RangedRun extends RunState {
-  readonly listings: ManyKeys;
+  readonly listings: RangeLists;
   readonly drafts: ReadonlyMap<Key, KeyDraft>;
   /** Makes the key one of the run. A new draft begins with `base`, if that is given. */
   draftOf(key: Key, base?: KeyState): KeyDraft;
