@@ -12,6 +12,7 @@ import { measureLoad } from "../lib/load-job.mjs";
 import { readBenchOptions } from "../lib/options.mjs";
 import { anyOf } from "../lib/requests.mjs";
 import { medianRow, printResult } from "../lib/table.mjs";
+import { deletions } from "./deletion.mjs";
 import { idleWatches } from "./idle-watches.mjs";
 
 const SIZE = 2 ** 30;
@@ -71,10 +72,16 @@ async function watches(home, { watches: count, runs }) {
   return rows;
 }
 
-const POINTS = { page, batch, watches };
+async function deletion(home, given) {
+  const rows = [];
+  for (const nodes of [3, 6]) for await (const row of deletions(home, nodes, given)) rows.push(row);
+  return rows;
+}
+
+const POINTS = { page, batch, watches, deletion };
 const given = readBenchOptions(
   "bench:library",
-  "Pages beside get, batches beside MULTI, and calls beside idle watches.",
+  "Pages beside get, batches beside MULTI, calls beside idle watches, and deletePrefix.",
   {
     points: [Object.keys(POINTS), namesFrom(Object.keys(POINTS))],
     keys: 1_000_000,
@@ -82,6 +89,7 @@ const given = readBenchOptions(
     runs: 6,
     seconds: 3,
     dir: tmpdir(),
+    checkout: join(import.meta.dirname, "../.."),
   },
 );
 for (const point of given.points) {
