@@ -15,6 +15,7 @@ const SUITES = [
   "nodes/mutants.ts",
   "fast/mutants.ts",
   "messages/mutants.ts",
+  "ranges/mutants.ts",
 ];
 
 const { only, effort, list, json } = npmScript(
@@ -28,7 +29,8 @@ const { only, effort, list, json } = npmScript(
   .opts();
 const print = printer(json);
 
-/** @type {import("../test/verification/swarm/mutants/mutant-suite.ts").MutantSuite[]} */
+/** @typedef {import("../test/verification/swarm/mutants/seeds.ts").Kill | null} Kill */
+/** @type {import("../test/verification/swarm/mutants/mutant-suite.ts").MutantSuite<Kill | Promise<Kill>>[]} */
 const suites = await Promise.all(SUITES.map(async (module) => (await import(`../test/verification/${module}`)).suite));
 if (list) {
   const names = [...new Set(suites.flatMap(({ mutants }) => mutants.map(({ name }) => name)))];

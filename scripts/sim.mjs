@@ -26,7 +26,7 @@ const MAX_FAILED_SEEDS = 20;
 /**
  * @typedef {import("../test/verification/swarm/index.ts").PlanOptions} PlanOptions
  * @typedef {import("../test/verification/searches.ts").Search} Search
- * @typedef {ReturnType<typeof runSeed>} SeedResult
+ * @typedef {Awaited<ReturnType<typeof runSeed>>} SeedResult
  */
 
 const isWorker = process.argv[2] === "--worker";
@@ -37,21 +37,24 @@ const isWorker = process.argv[2] === "--worker";
  * @param {number} seed
  * @param {PlanOptions} plan
  */
-function runSeed(search, seed, plan, withLog = false) {
+async function runSeed(search, seed, plan, withLog = false) {
   const before = process.cpuUsage();
-  const { operations, violations, traceHash, counts, virtualMs, log, hits } = search.run(seed, plan, withLog);
+  const { operations, violations, traceHash, counts, virtualMs, log, hits } = await search.run(seed, plan, withLog);
   const { user, system } = process.cpuUsage(before);
   const figures = { operations, virtualMs, cpuUs: user + system };
   return { seed, violations, faults: hits.report(), counts, figures, traceHash, log };
 }
 
 function work() {
-  process.on("message", (/** @type {{ name: string, seeds: number[], plan: PlanOptions }} */ { name, seeds, plan }) => {
-    const search = SEARCHES.find((one) => one.name === name);
-    if (search === undefined) throw new Error(`there is no profile ${name}`);
-    for (const seed of seeds) process.send?.(runSeed(search, seed, plan));
-    process.send?.("more");
-  });
+  process.on(
+    "message",
+    async (/** @type {{ name: string, seeds: number[], plan: PlanOptions }} */ { name, seeds, plan }) => {
+      const search = SEARCHES.find((one) => one.name === name);
+      if (search === undefined) throw new Error(`there is no profile ${name}`);
+      for (const seed of seeds) process.send?.(await runSeed(search, seed, plan));
+      process.send?.("more");
+    },
+  );
   process.send?.("more");
 }
 
@@ -185,8 +188,8 @@ async function runSearch(search, options) {
   };
 
   if (options.seeds === 1) {
-    let result = runSeed(search, first, plan, options.log);
-    if (result.violations.length > 0 && !options.log) result = runSeed(search, first, plan, true);
+    let result = await runSeed(search, first, plan, options.log);
+    if (result.violations.length > 0 && !options.log) result = await runSeed(search, first, plan, true);
     for (const line of result.log.slice(options.log ? 0 : -LOG_LINES)) print(line);
     add(result);
   } else await runInWorkers(search, options, add);

@@ -1,8 +1,9 @@
-/** All profiles of `npm run sim` in one form: those of whole nodes (nodes/), and those of one group (swarm/). */
+/** All profiles of `npm run sim` in one form: those of whole nodes (nodes/, ranges/), and those of one group (swarm/). */
 import { FEATURES } from "./model/operations.ts";
 import { NODE_FAULTS } from "./nodes/faults.ts";
 import { NODE_PROFILES } from "./nodes/profiles.ts";
 import { runNodes } from "./nodes/run.ts";
+import { MUST_OCCUR, runRanges } from "./ranges/run.ts";
 import { drawPlan, type PlanOptions, PROFILES } from "./swarm/plan.ts";
 import { runPlan, type SeedResult } from "./swarm/run.ts";
 import { kindsOf } from "./swarm/shrink.ts";
@@ -12,12 +13,12 @@ export { UNDECIDED } from "./swarm/linearizability.ts";
 export interface Search {
   readonly name: string;
   readonly runsNodes: boolean;
-  run(seed: number, options: PlanOptions, withLog: boolean): SeedResult;
+  run(seed: number, options: PlanOptions, withLog: boolean): SeedResult | Promise<SeedResult>;
   /** Faults and counts that a search of this many seeds must meet. */
   mustOccur(seeds: number, options: PlanOptions): readonly string[];
 }
 
-const SEEDS_FOR_ALL = { nodes: 50, swarm: 200 };
+const SEEDS_FOR_ALL = { nodes: 50, clients: 30, swarm: 200 };
 
 export const SEARCHES: readonly Search[] = [
   ...NODE_PROFILES.map(
@@ -32,6 +33,12 @@ export const SEARCHES: readonly Search[] = [
       },
     }),
   ),
+  {
+    name: "client-ranges",
+    runsNodes: true,
+    run: (seed) => runRanges(seed),
+    mustOccur: (seeds) => (seeds < SEEDS_FOR_ALL.clients ? [] : MUST_OCCUR),
+  },
   ...PROFILES.map(
     (profile): Search => ({
       name: profile,

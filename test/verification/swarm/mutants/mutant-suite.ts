@@ -10,11 +10,11 @@ import type { Mutant } from "../../model/mutant-hooks.ts";
 import { runWalk } from "../../model/walk.ts";
 import { byScenario, bySeeds, type Kill } from "./seeds.ts";
 
-export interface MutantSuite {
+export interface MutantSuite<Result = Kill | null> {
   readonly name: string;
   readonly mutants: readonly { readonly name: string; readonly rule: string }[];
   /** Null: the mutant was not caught. `effort` multiplies the number of seeds or states. */
-  readonly kill: (name: string, effort: number, lastSeed?: number) => Kill | null;
+  readonly kill: (name: string, effort: number, lastSeed?: number) => Result;
 }
 
 const SEEDS = 1000;

@@ -1,0 +1,61 @@
+/** Mutants of L12 and L13, which the profile "client-ranges" must catch, for `npm run mutants`. */
+import { Deletion } from "../../../src/api/node/ranges/deletions.ts";
+import { RangeCheck } from "../../../src/api/node/ranges/range-check.ts";
+import { SpanGuard } from "../../../src/executor/lists/span-guard.ts";
+import { ClusterKeys } from "../../../src/services/keys/cluster-keys.ts";
+import { DOUBTFUL } from "../../../src/replica/group-names.ts";
+import type { MutantSuite } from "../swarm/mutants/mutant-suite.ts";
+import { around } from "../swarm/mutants/replaced.ts";
+import type { Kill } from "../swarm/mutants/seeds.ts";
+import { BUSY, runRanges } from "./run.ts";
+
+const MOST_SEEDS = 60;
+
+const MUTANTS = [
+  {
+    name: "range-notes-ignored",
+    rule: "L12",
+    apply: around(SpanGuard, "holds", function* (holds, given, self) {
+      yield* holds(...given);
+      self.hasFailed = false;
+      return true;
+    }),
+  },
+  { name: "range-phantoms-ignored", rule: "L12", apply: around(RangeCheck, "areSureKeysFound", () => true) },
+  { name: "range-deletions-ignored", rule: "L12", apply: around(RangeCheck, "areFoundKeysLeft", () => true) },
+  {
+    name: "range-doubtful-keys-absent",
+    rule: "L12",
+    apply: around(ClusterKeys, "namesIn", function* (namesIn, given) {
+      const page = yield* namesIn(...given);
+      if ("code" in page || given[1].notedFor === undefined) return page;
+      const isSure = (_: unknown, at: number): boolean => page.versions[at] !== DOUBTFUL;
+      return { keys: page.keys.filter(isSure), versions: page.versions.filter(isSure), rest: page.rest };
+    }),
+  },
+  {
+    name: "deletion-hides-its-fence",
+    rule: "L13",
+    apply: around(Deletion, "run", async (run, given) => (await run(...given)) ?? 0),
+  },
+];
+
+async function violationOf(seed: number): Promise<string | undefined> {
+  return (await runRanges(seed, BUSY)).violations[0];
+}
+
+/** A violation that the real code has too says nothing about the mutant. */
+async function kill(name: string, effort: number, lastSeed = 1): Promise<Kill | null> {
+  const mutant = MUTANTS.find((one) => one.name === name);
+  if (mutant === undefined) throw new Error(`there is no mutant ${name}`);
+  const seeds = new Set([lastSeed, ...Array.from({ length: Math.ceil(MOST_SEEDS * effort) }, (_, at) => at + 1)]);
+  for (const [index, seed] of [...seeds].entries()) {
+    const restore = mutant.apply();
+    const violation = await violationOf(seed).finally(restore);
+    if (violation !== undefined && (await violationOf(seed)) === undefined)
+      return { count: index + 1, unit: "seeds", where: `seed ${seed}`, violation, seed };
+  }
+  return null;
+}
+
+export const suite: MutantSuite<Promise<Kill | null>> = { name: "client-ranges", mutants: MUTANTS, kill };
