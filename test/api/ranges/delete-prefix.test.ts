@@ -32,7 +32,7 @@ onBoth((test) => {
     const lock = await db.lock("t/lock");
     const sizes = watchBatches();
     expect(await db.view({ prefix: "t/", encoding: "text" }).deletePrefix("", { fence: lock.fence })).toBe(201);
-    expect([sizes.length, await countOf(db), await lock.release()]).toEqual([3, 1, true]);
+    expect([sizes.length, await countOf(db), await lock.release()]).toEqual([2, 1, true]);
   });
 
   test("deletes nothing after its lock has ended", async (db, other) => {

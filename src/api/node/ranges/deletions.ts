@@ -6,8 +6,8 @@ import { tokenAt } from "../../../values/lock-value.ts";
 import type { ExecutorCalls } from "../calls.ts";
 import type { SingleKeys } from "../single-keys.ts";
 
-/** A batch loads its values. So the first one is small, and shows whether they are large. */
-const BATCH_KEYS = { first: 16, growth: 8, most: 512 } as const;
+/** A batch loads its values. So the first one is small, and shows how many fit into the next one. */
+const BATCH_KEYS = { least: 16, most: 1024 } as const;
 /** An intent writes the old value again, which a single deletion does not. */
 const MOST_BATCH_BYTES = 1 << 20;
 /** A single deletion needs no space, no claim, and no readable value. */
@@ -32,6 +32,7 @@ export class Deletion {
   readonly #fence: HeldFence | null;
   #count = 0;
   #isFenced = false;
+  #batchKeys: number = BATCH_KEYS.least;
 
   constructor(calls: ExecutorCalls, single: SingleKeys, fence: HeldFence | null) {
     this.#calls = calls;
@@ -57,9 +58,9 @@ export class Deletion {
     const groups = await this.#calls.ask<Key[][]>(({ commits }, done) =>
       done([...Map.groupBy(keys, (key) => commits.groupOf(key)).values()]),
     );
-    let size: number = BATCH_KEYS.first;
     for (const group of groups) {
       while (group.length > 0) {
+        const size = this.#batchKeys;
         const isDone = await this.#batch(group.slice(0, size)).catch((error: unknown) => {
           if (error instanceof PlogError && error.outcome !== "unknown" && OF_BATCHES.includes(error.code))
             return false;
@@ -68,7 +69,6 @@ export class Deletion {
         if (this.#isFenced) return [];
         if (!isDone) return groups.flat();
         group.splice(0, size);
-        size = Math.min(BATCH_KEYS.most, size * BATCH_KEYS.growth);
       }
     }
     return [];
@@ -89,14 +89,18 @@ export class Deletion {
   /** False: the values are too large for one batch, and nothing was deleted. */
   async #batch(keys: readonly Key[]): Promise<boolean> {
     const fence = this.#fence;
+    let bytes = 0;
     const run = (keyspace: Keyspace): number | "fenced" | "large" => {
       if (fence !== null && tokenAt(keyspace, fence.key) !== fence.token) return "fenced";
       const bytesOf = (key: Key): number =>
         keyspace.kindOf(key) === "string" ? (keyspace.parts(key).plain?.length ?? 0) : 0;
-      if (keys.length > 1 && keys.reduce((sum, key) => sum + bytesOf(key), 0) > MOST_BATCH_BYTES) return "large";
+      bytes = keys.reduce((sum, key) => sum + bytesOf(key), 0);
+      if (keys.length > 1 && bytes > MOST_BATCH_BYTES) return "large";
       return keys.filter((key) => keyspace.delete(key)).length;
     };
     const result = await this.#calls.run({ keys: fence === null ? keys : [...keys, fence.key], access: "write", run });
+    const fitting = Math.floor((keys.length * MOST_BATCH_BYTES) / (2 * bytes + 1));
+    this.#batchKeys = Math.max(BATCH_KEYS.least, Math.min(BATCH_KEYS.most, fitting));
     if (result === "fenced") this.#isFenced = true;
     else if (result !== "large") this.#count += result;
     return result !== "large";
