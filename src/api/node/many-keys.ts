@@ -1,19 +1,18 @@
 /** The way of `getMany`, listings, ranges and watches of prefixes to the services of their node, real or simulated. */
 import { clientBytes, type Key, rawKey } from "../../base/key.ts";
-import { runTask, type Task } from "../../base/task.ts";
 import { ownCopy } from "../../buffers/kept-buffers.ts";
 import type { ListProblem } from "../../executor/lists/list-loads.ts";
 import type { Found, Loaded } from "../../executor/transactions/commits.ts";
 import { ALL_SLOTS } from "../../replica/group-names.ts";
 import { sleep } from "../../services/common/timers.ts";
 import { type PageQuery, type RangePage, readExpiring, readRange, spanOfPrefix } from "../../services/keys/ranges.ts";
-import type { Services } from "../../services/services.ts";
 import { type KeyPage, patternOfPrefix } from "../../values/key-lists.ts";
 import type { Keyspace } from "../../values/keyspace.ts";
 import { problemError } from "../errors.ts";
 import type { ExecutorCalls } from "./calls.ts";
 import { CUT_OFF } from "../../replica/loop/requests.ts";
 import { RESTORING } from "./lifetime.ts";
+import { runListing, type Work } from "./ranges/run-listing.ts";
 import type { ServingNode } from "./serving.ts";
 import { READY_POLL_MS, type StartGate } from "./start-gate.ts";
 import { type Versioned, versionedIn, versionedOf } from "./versioned.ts";
@@ -22,9 +21,6 @@ const KEYS_PER_PAGE = 1000;
 const DOWN = { status: "refused", code: "LOADING", message: "the node does not serve" } as const;
 const HELD = { ...DOWN, message: RESTORING } as const;
 const UNCONFIRMED = { ...DOWN, code: "NOQUORUM", message: CUT_OFF.message } as const;
-const NOT_ADDED: ListProblem = { code: "LOADING", message: "this node has not been added to its cluster yet" };
-
-export type Work<Page> = (services: Services) => Task<Page | ListProblem>;
 
 export class ManyKeys {
   readonly #closed: AbortSignal;
@@ -110,12 +106,4 @@ export class ManyKeys {
     this.#closed.throwIfAborted();
     throw problemError(`${page.code} ${page.message}`);
   }
-}
-
-export function runListing<Page>(node: ServingNode, work: Work<Page>): Promise<Page | ListProblem> {
-  return node.withServices<Page | ListProblem>("keys", (services) => {
-    const { layout, config, clock } = services;
-    if (layout.ranges.length === 0 || !layout.nodeIds.includes(config.nodeId)) return Promise.resolve(NOT_ADDED);
-    return new Promise((resolve) => runTask(clock, work(services), resolve));
-  });
 }

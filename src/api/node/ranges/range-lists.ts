@@ -3,10 +3,9 @@ import { PlogError } from "../../../base/plog-error.ts";
 import { MOST_FILTERS_OF_LIST } from "../../../replica/gate/list-notes.ts";
 import type { NameSpan } from "../../../replica/group-names.ts";
 import type { Services } from "../../../services/services.ts";
-import { Fifo } from "../../client/protocol.ts";
 import type { ExecutorCalls } from "../calls.ts";
-import { runListing, type Work } from "../many-keys.ts";
 import type { ServingNode } from "../serving.ts";
+import { runListing, type Work } from "./run-listing.ts";
 
 /**
  * Further checks wait. A member compares each write with all noted spans, and takes only 1,024. Beyond that, the lists that wait
@@ -16,7 +15,7 @@ const MOST_NOTED_SPANS = 96;
 
 export class RangeLists {
   readonly #node: ServingNode;
-  readonly #waiting = new Fifo<{ readonly spans: number; readonly begin: () => void }>();
+  readonly #waiting = new Set<{ readonly spans: number; readonly begin: () => void }>();
   #notedSpans = 0;
 
   constructor(node: ServingNode) {
@@ -40,7 +39,7 @@ export class RangeLists {
   async inTurn<Result>(count: number, check: () => Promise<Result>): Promise<Result> {
     const spans = Math.min(count, MOST_FILTERS_OF_LIST + 1);
     await new Promise<void>((begin) => {
-      this.#waiting.push({ spans, begin });
+      this.#waiting.add({ spans, begin });
       this.#beginWaiting();
     });
     try {
@@ -52,10 +51,11 @@ export class RangeLists {
   }
 
   #beginWaiting(): void {
-    for (let next = this.#waiting.first; next !== undefined; next = this.#waiting.first) {
+    for (const next of this.#waiting) {
       if (this.#notedSpans + next.spans > MOST_NOTED_SPANS) return;
       this.#notedSpans += next.spans;
-      this.#waiting.shift()?.begin();
+      this.#waiting.delete(next);
+      next.begin();
     }
   }
 
