@@ -7,16 +7,17 @@ import { ageOf } from "./attempt-claims.ts";
 import { STALLED, UNDECIDED } from "./call.ts";
 import type { Steps } from "./deadlines.ts";
 import { hasPages } from "./guesses.ts";
-import { Offers } from "./hosts/guest.ts";
+import { type Guest, Offers } from "./hosts/guest.ts";
 import { areUnrelated, type Job } from "./job.ts";
 import { runTask } from "../base/task.ts";
 import type { CommitGuard } from "./lists/list-guard.ts";
 import { Latch } from "./latch.ts";
 import type { Loads, PageStore } from "./loads.ts";
 import { changesOf, purposeOfRun, type RunResult } from "./run.ts";
-import { type Branch, type CommitOutcome, type Commits, DECLINED, type Terms } from "./transactions/commits.ts";
+import type { Branch, Choice, CommitOutcome, Commits, Terms } from "./transactions/commits.ts";
 import { intentBytesOf, sumOf } from "./transactions/limits.ts";
-import { FRESH_MS, PAGE_BYTES_BESIDE } from "./tuning.ts";
+import { bytesOfPages, hasPagesBeside, isJoint } from "./transactions/way.ts";
+import { FRESH_MS } from "./tuning.ts";
 import type { PageRefusal } from "./pages/pages.ts";
 
 export interface CommitParts {
@@ -55,45 +56,45 @@ export class AttemptCommit {
     this.#branches = branchesOf(final);
   }
 
-  begin(): void {
-    const { run, guard } = this.#final;
-    const branches = this.#branches;
-    const isSeveral = branches.length + run.pages.length > 1 && bytesOfPages(run) <= PAGE_BYTES_BESIDE;
-    if (isSeveral && guard === undefined && this.#parts.commits.mayBeJoint(branches, run.pages.length > 0))
-      this.#commit([], { pages: run.pages });
-    else this.#beginWithIntents();
-  }
-
-  #beginWithIntents(): void {
-    const { run, steps } = this.#final;
-    if (run.pages.length === 0 || (run.usedKeys.length > 1 && bytesOfPages(run) <= PAGE_BYTES_BESIDE)) {
-      this.#commit(run.pages);
+  begin(isDeclined = false): void {
+    const { run, jobs, guard, steps } = this.#final;
+    const commit = {
+      branches: this.#branches,
+      pages: run.pages,
+      hasLists: guard !== undefined,
+      allowsChecks: guard?.allowsChecks === true,
+      hasGuests: jobs.some((job, at) => guestToAsk(job, run, at) !== null),
+      isDeclined,
+    };
+    const choice = this.#parts.commits.chooseWay(commit);
+    if (isJoint(choice) || run.pages.length === 0 || hasPagesBeside(commit)) {
+      this.#commit(choice, isJoint(choice) ? [] : run.pages);
       return;
     }
-    steps.begin(STALLED, run.pages.length, bytesOfPages(run));
+    steps.begin(STALLED, run.pages.length, bytesOfPages(run.pages));
     const onWritten = (refusal: PageRefusal | null): void => {
       if (refusal !== null) this.#end({ status: "not-applied", code: refusal.code, message: refusal.message });
       else {
         steps.onAnswer("majority");
-        this.#commit([]);
+        this.#commit(choice, []);
       }
     };
     this.#parts.pages.write(run.pages, onWritten, purposeOfRun(run));
   }
 
   /** `unwritten`: the pages that are written beside the intents. The decision waits for them (C16). */
-  #commit(unwritten: RunResult["pages"], joint?: Terms["joint"]): void {
+  #commit(choice: Choice, unwritten: RunResult["pages"]): void {
     const { commits, pages, clock, requestTicks } = this.#parts;
     const { run, jobs, steps, onBegin, guard } = this.#final;
     const branches = this.#branches;
     const meter = jobs[0]?.call.meter;
     const bytes =
-      sumOf(branches, intentBytesOf) + (unwritten.length > 0 || joint !== undefined ? bytesOfPages(run) : 0);
+      sumOf(branches, intentBytesOf) + (unwritten.length > 0 || isJoint(choice) ? bytesOfPages(run.pages) : 0);
     const written = new Latch();
     let refusal: CommitOutcome | null = null;
     const onOutcome = (outcome: CommitOutcome): void => {
       meter?.end();
-      if (joint !== undefined) this.#endJointly(outcome);
+      if (isJoint(choice)) this.#endJointly(outcome);
       // Pages that are still on their way cannot be discarded.
       else written.whenOpen(() => this.#end(refusal ?? outcome));
     };
@@ -101,13 +102,11 @@ export class AttemptCommit {
     const whenOffered = (then: () => void): void =>
       written.whenOpen(offers === undefined ? then : () => offers.whenAnswered(then));
     const terms: Terms = {
-      hasLists: guard !== undefined,
-      allowsChecks: guard?.allowsChecks === true,
+      choice,
+      pages: run.pages,
       passesHolds: guard?.holdsWriters === true,
       receipt: offers,
-      joint,
       purpose: purposeOfRun(run),
-      awaitsWrites: unwritten.length > 0,
       awaitsIntents: !areUnrelated(jobs),
       onAnswer: () => steps.onAnswer("majority"),
       whenReady: (then) => {
@@ -139,12 +138,12 @@ export class AttemptCommit {
     pages.write(unwritten, onWritten, terms.purpose);
   }
 
-  /** The calls of other nodes that change something need a confirmation (H3, H6). One that has ended prevents the decision. */
   offersOf(run: RunResult): Offers | undefined {
     const { jobs, loads } = this.#final;
     let offers: Offers | undefined;
-    for (const [at, { guest, isOver }] of jobs.entries()) {
-      if (guest === null || isOver || guest.call.way === "direct" || run.calls[at]?.isChange !== true) continue;
+    for (const [at, job] of jobs.entries()) {
+      const guest = guestToAsk(job, run, at);
+      if (guest === null) continue;
       (offers ??= new Offers()).add(
         guest,
         changesOf(run, at, (key) => (loads.states.get(key)?.stamp ?? 0) + 1),
@@ -160,7 +159,7 @@ export class AttemptCommit {
   /** Its pages were written with its keys, or not at all. */
   #endJointly(outcome: CommitOutcome): void {
     const { run, done } = this.#final;
-    if (outcome === DECLINED) this.#beginWithIntents();
+    if (outcome.status === "declined") this.begin(true);
     else if (outcome.status !== "ok") done(outcome);
     else {
       for (const page of run.pages) this.#parts.pages.onWritten(page);
@@ -215,8 +214,9 @@ function branchesOf({ run, claimed, loads }: FinalRun): Branch[] {
   });
 }
 
-function bytesOfPages({ pages }: RunResult): number {
-  return pages.reduce((sum, { bytes }) => sum + bytes.length, 0);
+/** The calls of other nodes that change something need a confirmation (H3, H6). One that has ended prevents the decision. */
+function guestToAsk({ guest, isOver }: Job, run: RunResult, at: number): Guest | null {
+  return isOver || guest?.call.way === "direct" || run.calls[at]?.isChange !== true ? null : guest;
 }
 
 /** Pages name the stamp of their attempt, so their root may be committed only on that stamp (C15). */

@@ -13,8 +13,9 @@ import { type Overwrites, STALLED, UNDECIDED } from "./call.ts";
 import type { Steps } from "./deadlines.ts";
 import { NO_BYTES } from "./draft.ts";
 import type { Job } from "./job.ts";
-import type { Branch, CommitOutcome, Terms } from "./transactions/commits.ts";
+import type { Branch, Choice, CommitOutcome, Terms } from "./transactions/commits.ts";
 import { newBytesOf, sumOf } from "./transactions/limits.ts";
+import { isJoint } from "./transactions/way.ts";
 import { MOST_SEEN_BYTES } from "./tuning.ts";
 import { MAX_KEY_BYTES } from "./workspace.ts";
 
@@ -23,7 +24,7 @@ const ABSENT: LiveValue = { exists: false, kind: "string", value: NO_BYTES, vers
 const ANY_STRING: KeyState = { content: null, stamp: 0, position: 0 };
 const NO_BRANCH: Partial<Branch> = {};
 const NOTHING_SEEN: ReadonlyMap<Key, Content | null> = new Map();
-const WITHOUT_PAGES: Terms["joint"] = { pages: [] };
+const PLAIN = { pages: [], hasLists: false, hasGuests: false, isDeclined: false } as const;
 
 export class OverwriteCommit {
   readonly #parts: CommitParts;
@@ -45,17 +46,18 @@ export class OverwriteCommit {
     this.#nowMs = parts.wallMs();
   }
 
-  /** False if the batch needs a run. `keyCount`: the number of its different keys. */
-  prepare(keyCount: number): boolean {
+  /** Returns the way of the commit, or null if the batch needs a run. `keyCount`: the number of its different keys. */
+  prepare(keyCount: number): Choice | null {
     for (const { call } of this.#jobs) {
-      if (call.overwrites === undefined) return false;
+      if (call.overwrites === undefined) return null;
       this.#calls.push({ overwrites: call.overwrites(), gets: [] });
     }
     if (this.#calls.reduce((sum, { overwrites }) => sum + overwrites.keys.length, 0) > keyCount)
       this.#indexes = new Map();
     const valueBytes = bytesForEachGet(this.#calls.map(({ overwrites }) => overwrites));
     const arePlain = this.#calls.every(({ overwrites, gets }) => this.#add(overwrites, gets, valueBytes));
-    return arePlain && keyCount > 1 && this.#parts.commits.mayBeJoint(this.#branches, false);
+    const choice = arePlain ? this.#parts.commits.chooseWay({ ...PLAIN, branches: this.#branches }) : null;
+    return choice !== null && isJoint(choice) ? choice : null;
   }
 
   #add({ keys, steps }: Overwrites, gets: (Content | Key)[], valueBytes: number): boolean {
@@ -89,12 +91,12 @@ export class OverwriteCommit {
     );
   }
 
-  commit(steps: Steps, done: (outcome: CommitOutcome) => void): void {
+  commit(choice: Choice, steps: Steps, done: (outcome: CommitOutcome) => void): void {
     const { commits, clock, requestTicks, wallMs } = this.#parts;
     const [jobs, branches] = [this.#jobs, this.#branches];
     const bytes = sumOf(branches, newBytesOf);
     const terms: Terms = {
-      joint: WITHOUT_PAGES,
+      choice,
       whenReady: (then) => then(),
       mayDecide: () => {
         if (!mayDecide(jobs, branches, this.#nowMs, wallMs())) return false;

@@ -2,10 +2,10 @@
 import type { KeyState } from "../../values/content.ts";
 import type { Transaction, Writer } from "../../values/transaction-fields.ts";
 import { GRACE } from "../tuning.ts";
-import type { Branch, CommitOutcome, Terms } from "./commits.ts";
+import type { Branch, Change, Choice, CommitOutcome, Terms } from "./commits.ts";
 import { witnessOf } from "./hidden-keys.ts";
 import type { TransactionHost } from "./host.ts";
-import { type Change, intentBytesOf, sumOf } from "./limits.ts";
+import { intentBytesOf, sumOf } from "./limits.ts";
 
 export const TOO_LATE: CommitOutcome = {
   status: "not-applied",
@@ -15,6 +15,7 @@ export const TOO_LATE: CommitOutcome = {
 
 export interface CommitRequest {
   readonly branches: readonly Branch[];
+  readonly choice: Choice;
   readonly primary: Change;
   readonly writer: Writer;
   readonly deadlineTick: number;

@@ -353,6 +353,11 @@ const STATISTICS = {
     "Commits of several keys whose records this node still keeps.",
     (r) => r.turns.rememberedCommits,
   ),
+  commitsDeclined: counter(
+    "Commits without intents that a group has declined.",
+    (r) => r.transactions?.declined ?? 0,
+    same,
+  ),
 };
 
 type Rows = typeof STATISTICS;

@@ -310,6 +310,10 @@ function plogdbFields(context: ServerContext): Fields {
       `peer_${peer.nodeId}`,
       `state=${peer.state},replica=${peer.replica},incarnation=${peer.incarnation},rtt_us=${peer.rttUs}`,
     ]),
+    ...[...(context.node?.commits.figures.ways ?? [])].map(([way, reasons]): readonly [string, string] => [
+      `way_${way}`,
+      [...reasons].map(([reason, count]) => `${reason}=${count}`).join(),
+    ]),
     ["requests_in_flight", context.admission.inFlight],
     ["requests_in_flight_bound", context.admission.bound],
     ["requests_refused_busy", context.counters.busy],

@@ -137,6 +137,9 @@ function nodeMetrics(page: Page, context: ServerContext): void {
     const name = `plogdb_node_${metric.name ?? snakeCase(row)}${metric.kind === "counter" ? "_total" : ""}`;
     page.one(name, metric.kind, metric.help, stats[row] * metric.factor);
   }
+  page.head("plogdb_commit_ways_total", "counter", "Tries to commit, by their way and the reason for that way.");
+  for (const { way, reason, count } of context.node?.commits.figures.listWays() ?? [])
+    page.labelled("plogdb_commit_ways_total", { way, reason }, count);
   page.head("plogdb_peer_connected", "gauge", "1 while the peer is connected and not suspected.");
   for (const peer of stats.peers) {
     if (peer.state === "self") continue;

@@ -24,7 +24,8 @@ import { isList, type KeyList, listsOf, witnessOf } from "../hidden-keys.ts";
 import type { LargeAttempts } from "./large-attempts.ts";
 import { OpenIntents, type Resolutions } from "./resolutions.ts";
 import { hasLongNames, mapWindowed, type TransactionHost, windowFor } from "../host.ts";
-import { type Checks, chooseChecks, intentBytesOf, isChange, STAGING } from "../limits.ts";
+import { intentBytesOf, isChange } from "../limits.ts";
+import { type Checks, checksOf, STAGING } from "./checks.ts";
 import { graceOf, issueReceipt, type CommitRequest, stateAfter, TOO_LATE } from "../request.ts";
 import { hasIntent, type IntentReads } from "./reads.ts";
 import { type Resolver, STILL_LOCKED } from "./resolver.ts";
@@ -194,12 +195,12 @@ export class IntentCoordinator {
 
   #newAttempt(request: CommitRequest): IntentCommit {
     const host = this.#host;
-    const { primary, writer, deadlineTick, done, terms } = request;
+    const { choice, primary, writer, deadlineTick, done, terms } = request;
     const { stamp, position } = primary.base;
-    const checks = chooseChecks(request.branches, primary, terms, host);
+    const checks = checksOf(choice, primary);
     const branches = checks === STAGING ? this.stagedBranches(request) : request.branches;
     const mark =
-      checks === STAGING ? STAGED : terms.hasLists === true || branches.some(checks.isChecked) ? HOLDING : "";
+      checks === STAGING ? STAGED : choice.reason === "lists" || branches.some(checks.isChecked) ? HOLDING : "";
     const id = host.name + (++this.#last).toString(36) + mark;
     const transaction = { id, primary: primary.key, stamp, position, graceMs: graceOf(request, host) };
     const held = branches.filter((branch) => (branch === primary ? checks.holdsPrimary : !checks.isChecked(branch)));
@@ -212,6 +213,7 @@ export class IntentCoordinator {
     const isLarge = branches.length >= host.options.largeKeys || transaction.graceMs >= host.requestTicks;
     return {
       branches,
+      choice,
       primary,
       writer,
       deadlineTick,

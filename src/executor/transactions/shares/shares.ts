@@ -17,7 +17,7 @@ import { IN_ORDER_TICKS, SHARE_FOR_PLACING } from "../../tuning.ts";
 import { type Branch, type CommitOutcome, DECLINED, WITHDRAWN } from "../commits.ts";
 import { graceOf, issueReceipt, type CommitRequest } from "../request.ts";
 import type { FinishedRecords } from "../finished-records.ts";
-import { LENGTH_BYTES, witnessOf } from "../hidden-keys.ts";
+import { witnessOf } from "../hidden-keys.ts";
 import { mapWindowed, type TransactionHost } from "../host.ts";
 import { type JointRequests, stateOf } from "../joint.ts";
 import { isChange } from "../limits.ts";
@@ -57,27 +57,6 @@ export class Shares {
   constructor(parts: SharesParts) {
     this.#parts = parts;
     this.#primaries = new PrimaryKeys(parts.host, parts.finished);
-  }
-
-  /** Where flushes or round trips are slow, a staged commit answers sooner (T23). */
-  get areUsual(): boolean {
-    const { host } = this.#parts;
-    return host.hasSeveralGroups() && host.allowsShares() && !host.hasSlowDisk() && !host.isDistant();
-  }
-
-  /** In rising order. Null if these keys need intents. */
-  groupsOf(keys: readonly Key[]): readonly number[] | null {
-    const { host } = this.#parts;
-    if (!this.areUsual || keys.length === 0) return null;
-    const groups: number[] = [];
-    let nameBytes = 0;
-    for (const key of keys) {
-      const group = host.groupOf(key);
-      if (!groups.includes(group)) groups.push(group);
-      nameBytes += key.length + LENGTH_BYTES;
-    }
-    const areFit = groups.every((group) => host.jointCommitterOf(group) !== null);
-    return areFit && nameBytes <= host.options.recordBytes ? groups.sort((a, b) => a - b) : null;
   }
 
   begin(given: Omit<CommitRequest, "primary">): void {

@@ -2,7 +2,8 @@
 import { type Key, userKey } from "../../../../src/base/key.ts";
 import { Random } from "../../../../src/base/random.ts";
 import type { JointMessage } from "../../../../src/codec/joint.ts";
-import { type Branch, DECLINED, NO_TERMS } from "../../../../src/executor/transactions/commits.ts";
+import { type Branch, NO_TERMS } from "../../../../src/executor/transactions/commits.ts";
+import { isJoint } from "../../../../src/executor/transactions/way.ts";
 import { TurnLoop } from "../../../../src/replica/loop/turn.ts";
 import type { NodesOptions } from "../../../../src/sim/nodes.ts";
 import { MemoryDisk } from "../../../../src/sim/store/memory-disk.ts";
@@ -19,7 +20,7 @@ import { checkVerdicts } from "./probes.ts";
 
 export const [A, B, C, D] = [userKey("a"), userKey("b"), userKey("c"), userKey("d")];
 const UNWRITTEN = { content: null, stamp: 0, position: 0 };
-const JOINTLY = { ...NO_TERMS, joint: { pages: [] } };
+const PLAIN = { pages: [], hasLists: false, hasGuests: false, isDeclined: false };
 /** Any request that nothing prevents ends within this time. */
 export const AMPLE_MS = 300;
 
@@ -133,15 +134,11 @@ export class JointScene extends NodesScene {
 
   /** No intents follow if the commit is "declined". */
   commit(id: string, branches: readonly Branch[] = [writes(A), writes(B)], deadlineTick = Infinity, ageMs = 0): Answer {
-    return this.#begin(id, ({ commits }, end) =>
-      commits.commit(
-        branches,
-        ageMs,
-        deadlineTick,
-        (outcome) => end(outcome === DECLINED ? "declined" : outcome.status),
-        JOINTLY,
-      ),
-    );
+    return this.#begin(id, ({ commits }, end) => {
+      const chosen = commits.chooseWay({ ...PLAIN, branches });
+      const choice = isJoint(chosen) ? chosen : { ...chosen, way: "joint" as const };
+      commits.commit(branches, ageMs, deadlineTick, ({ status }) => end(status), { ...NO_TERMS, choice });
+    });
   }
 
   /** Like `get`, but does not wait. */

@@ -1,0 +1,145 @@
+/**
+ * Chooses the way of each commit, and names the reason. ARCHITECTURE.md has the tree. Each way is safe for each commit that
+ * it gets here, so the choice is a matter of cost. Nothing in this file has a state or an effect.
+ */
+import type { Key } from "../../base/key.ts";
+import type { NewPage } from "../../values/structures/tree.ts";
+import { BYTES_PER_KEY, MOST_BYTES_BY_SHARES, PAGE_BYTES_BESIDE, SLOW_FACTOR } from "../tuning.ts";
+import type { Branch, Change, Choice, CommitFacts, Obstacle, Reason, Way } from "./commits.ts";
+import { LENGTH_BYTES } from "./hidden-keys.ts";
+import type { TransactionHost } from "./host.ts";
+import { ALL_READS, type Checks, fewChecksOf, STAGING } from "./intents/checks.ts";
+import { choosePrimary, intentBytesOf, newBytesOf, sumOf } from "./limits.ts";
+
+/** The usual size of a base in a roster. */
+const BASE_BYTES = 8;
+
+export type NodeFacts = Pick<
+  TransactionHost,
+  | "options"
+  | "maxEntryBytes"
+  | "hasSeveralGroups"
+  | "allowsShares"
+  | "hasSlowDisk"
+  | "isDistant"
+  | "localGroupOf"
+  | "groupOf"
+  | "jointCommitterOf"
+>;
+
+/** A way without intents. */
+interface JointWay {
+  readonly way: "joint" | "shares";
+  readonly reason: Reason;
+  /** In rising order. */
+  readonly groups: readonly number[];
+}
+
+export function chooseWay(commit: CommitFacts, node: NodeFacts): Choice {
+  const { branches, hasLists, hasGuests } = commit;
+  const primary = choosePrimary(branches, node, hasLists);
+  const joint = obstacleIn(commit) ?? jointWayOf(keysOf(branches), node, commit);
+  if (typeof joint !== "string") return { way: joint.way, reason: joint.reason, primary };
+  if (branches.length === 1 && !hasGuests && !hasLists) return { way: "replace", reason: "one-key", primary };
+  return { way: typeof primary === "string" ? "decided" : intentWayOf(commit, primary, node), reason: joint, primary };
+}
+
+/** A forecast before the run: the groups of these keys in rising order, if their commit would need no intents. */
+export function jointGroupsOf(keys: readonly Key[], node: NodeFacts): readonly number[] | null {
+  const joint = jointWayOf(keys, node, null);
+  return typeof joint === "string" ? null : joint.groups;
+}
+
+export function isJoint({ way }: Choice): boolean {
+  return way === "joint" || way === "shares";
+}
+
+/** Otherwise a commit with intents begins when its pages are written (C16). */
+export function hasPagesBeside({ branches, pages }: Pick<CommitFacts, "branches" | "pages">): boolean {
+  return pages.length > 0 && branches.length > 1 && bytesOfPages(pages) <= PAGE_BYTES_BESIDE;
+}
+
+export function bytesOfPages(pages: readonly NewPage[]): number {
+  return pages.reduce((sum, { bytes }) => sum + bytes.length, 0);
+}
+
+function keysOf(branches: readonly Branch[]): Key[] {
+  return branches.map(({ key }) => key);
+}
+
+function obstacleIn({ branches, pages, hasLists, isDeclined }: CommitFacts): Obstacle | null {
+  if (hasLists) return "lists";
+  if (branches.length + pages.length === 1) return "one-key";
+  if (isDeclined) return "declined";
+  return bytesOfPages(pages) > PAGE_BYTES_BESIDE ? "size" : null;
+}
+
+/** Without `commit`, only the keys are known. */
+function jointWayOf(keys: readonly Key[], node: NodeFacts, commit: CommitFacts | null): JointWay | Obstacle {
+  if (!node.options.jointCommits) return "unavailable";
+  if (keys.length >= node.options.largeKeys) return "size";
+  const local = node.localGroupOf(keys);
+  if (local < 0) return sharesOf(keys, node, commit);
+  return node.jointCommitterOf(local) === null ? "unavailable" : { way: "joint", reason: "one-group", groups: [local] };
+}
+
+/** Where flushes or round trips are slow, a staged commit answers sooner (T23). */
+export function takesShares(node: NodeFacts): boolean {
+  return node.hasSeveralGroups() && node.allowsShares() && !node.hasSlowDisk() && !node.isDistant();
+}
+
+function sharesOf(keys: readonly Key[], node: NodeFacts, commit: CommitFacts | null): JointWay | Obstacle {
+  if (commit !== null && commit.pages.length > 0) return "pages";
+  if (commit !== null && sumOf(commit.branches, bytesInShareOf) > MOST_BYTES_BY_SHARES) return "size";
+  if (!node.hasSeveralGroups() || !node.allowsShares() || keys.length === 0) return "unavailable";
+  if (!takesShares(node)) return "slow-writes";
+  const groups: number[] = [];
+  let nameBytes = 0;
+  for (const key of keys) {
+    const group = node.groupOf(key);
+    if (!groups.includes(group)) groups.push(group);
+    nameBytes += key.length + LENGTH_BYTES;
+  }
+  if (groups.some((group) => node.jointCommitterOf(group) === null)) return "unavailable";
+  if (nameBytes > node.options.recordBytes) return "size";
+  return { way: "shares", reason: "quick-writes", groups: groups.sort((a, b) => a - b) };
+}
+
+/** A share has both the intent of a key and its new entry (G1). */
+function bytesInShareOf(branch: Branch): number {
+  return intentBytesOf(branch) + newBytesOf(branch);
+}
+
+function intentWayOf(commit: CommitFacts, primary: Change, node: NodeFacts): Way {
+  if (commit.hasLists) return commit.allowsChecks === true ? "checked" : "decided";
+  if (mayStage(commit, primary, node)) return "staged";
+  const saved = savedByChecks(commit.branches, fewChecksOf(primary));
+  const cost = node.options.checkedKeys + Math.floor(intentBytesOf(primary) / BYTES_PER_KEY);
+  if (saved < cost || (saved < SLOW_FACTOR * cost && node.isDistant())) return "decided";
+  return intentBytesOf(primary) + primary.key.length <= node.maxEntryBytes() ? "checked" : "decided";
+}
+
+/** What T18 would save in comparison with `other`, in read intents. */
+function savedByChecks(branches: readonly Branch[], other: Checks): number {
+  return sumOf(branches, (one) =>
+    ALL_READS.isChecked(one) && !other.isChecked(one) ? 1 + intentBytesOf(one) / BYTES_PER_KEY : 0,
+  );
+}
+
+/** The keys that a change depends on need intents. Where writes are quick, many of them cost more than a second flush. */
+function mayStage(commit: CommitFacts, primary: Change, node: NodeFacts): boolean {
+  const { branches, hasGuests } = commit;
+  const { checkedKeys, recordBytes, largeKeys, stagedBytes, guestLooks } = node.options;
+  if (hasPagesBeside(commit) || branches.length >= largeKeys) return false;
+  const needed = branches.filter((one) => !STAGING.isChecked(one));
+  if (needed.length < 2) return false;
+  const held = hasGuests ? branches : needed;
+  const isSlow = (): boolean => node.hasSlowDisk() || node.isDistant();
+  const looks = sumOf(held, (one) => (STAGING.isChecked(one) ? 1 + intentBytesOf(one) / BYTES_PER_KEY : 0));
+  if (looks > guestLooks.quick && (looks > guestLooks.slow || !isSlow())) return false;
+  const rosterBytes = sumOf(held, ({ key }) => key.length + LENGTH_BYTES + BASE_BYTES);
+  const primaryBytes = intentBytesOf(primary) + rosterBytes;
+  if (rosterBytes > recordBytes || primaryBytes > Math.min(stagedBytes, node.maxEntryBytes())) return false;
+  const saved = savedByChecks(branches, STAGING);
+  return saved < checkedKeys || (saved < SLOW_FACTOR * checkedKeys && isSlow());
+}
