@@ -21,7 +21,7 @@ export interface Fold {
 const UNREAD = new Uint8Array(0);
 
 /** Null if an outline is not enough: it may have expired a moment ago, or has pages that must be freed (C19). */
-function valueBelow(base: Entry, wallMs: number): LiveValue | null {
+export function valueBelow(base: Entry, wallMs: number): LiveValue | null {
   if (!isOutline(base) || base.tombstone) return liveValueOf(base, wallMs);
   if (base.kind !== "string") return null;
   if (isExpired(base, wallMs)) return liveValueOf(base, wallMs);

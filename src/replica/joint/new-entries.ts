@@ -1,9 +1,11 @@
 /** Turns the branches of a request into the parts of a commit: the entries that `replace` would propose for each key (C2). */
+import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import type { Part } from "../../codec/joint.ts";
 import type { Context } from "../../paxos/context.ts";
-import { type Entry, isExpired, liveValueOf, makeEntry } from "../../paxos/entry.ts";
-import { isOutline } from "../../paxos/outline.ts";
+import { type Entry, isExpired, makeEntry } from "../../paxos/entry.ts";
+import { valueBelow } from "../../paxos/fold.ts";
+import { EXPIRY_STEP_MS, isOutline } from "../../paxos/outline.ts";
 import { carryWindow } from "../../paxos/window.ts";
 import type { Content } from "../../values/content.ts";
 import { EntryDraft } from "../../values/draft.ts";
@@ -26,7 +28,7 @@ export interface NewEntries {
   readonly lost: Key[];
 }
 
-/** Null if a key is not plain: it has an intent, has expired, is not in memory, or this replica is behind. */
+/** Null if a key is not plain: it has an intent, has expired, lacks a value that is needed, or this replica is behind. */
 export function newEntriesOf(context: Context, request: JointRequest, views: readonly KeyView[]): NewEntries | null {
   const made: NewEntries = {
     parts: [],
@@ -45,7 +47,7 @@ export function newEntriesOf(context: Context, request: JointRequest, views: rea
       made.lost.push(branch.key);
       continue;
     }
-    if (base === undefined || !isPlain(base, branch, context.wallMs + context.doubtMs)) return null;
+    if (base === undefined || !isPlain(base, request, branch, context.wallMs + context.doubtMs)) return null;
     const finished = base.transactions === NO_FIELDS ? undefined : request.finished.get(branch.key);
     const [operation, placing] = [operationOf(request, branch, base), placingOf(request, branch, base)];
     const entry = isBaseOf(branch, base) ? entryAbove(context, view, base, operation, finished) : "lost";
@@ -69,14 +71,20 @@ function losesAtIntents({ shareOf, record }: JointRequest): boolean {
   return shareOf !== null || (record !== null && isOfShares(record.transaction));
 }
 
-function contentOf({ tombstone, kind, value, expiryMs }: Entry): Content | null {
-  return tombstone ? null : { kind, value, expiryMs };
+function contentOf(base: Entry): Content | null {
+  return base.tombstone ? null : { kind: base.kind, value: base.value, expiryMs: base.expiryMs };
 }
 
-function isPlain(base: Entry, branch: JointBranch, wallMs: number): boolean {
-  if (isOutline(base) || isExpired(base, wallMs) || base.version < branch.base.stamp) return false;
+/** An overwrite does not read what it replaces (P36). But the intents of a share hold the old values (G1). */
+function needsBytes({ tombstone }: Entry, { shareOf }: JointRequest, branch: JointBranch): boolean {
+  return !tombstone && (branch.isBlind !== true || isSeen(branch) || shareOf !== null);
+}
+
+function isPlain(base: Entry, request: JointRequest, branch: JointBranch, wallMs: number): boolean {
+  if (isOutline(base) && (needsBytes(base, request, branch) || isExpired(base, wallMs + EXPIRY_STEP_MS))) return false;
+  if (isExpired(base, wallMs) || base.version < branch.base.stamp) return false;
   if (branch.isBlind === true && base.kind !== "string") return false; // only a run frees its pages (C54)
-  if (isSeen(branch) && base.value.length > (branch.seenBytes ?? 0)) return false;
+  if (isSeen(branch) && !base.tombstone && base.value.length > (branch.seenBytes ?? 0)) return false;
   return base.transactions === NO_FIELDS || (base.transactions.intents.length === 0 && !isCrowded(base.transactions));
 }
 
@@ -97,7 +105,9 @@ function entryAbove(
   finished: readonly string[] | undefined,
 ): Entry | null | "lost" {
   if (operation === null) return null;
-  const draft = new EntryDraft(liveValueOf(base, wallMs), base.transactions, wallMs);
+  const live = valueBelow(base, wallMs);
+  assert(live !== null, "the outline of a plain key is enough to replace it (P36)");
+  const draft = new EntryDraft(live, base.transactions, wallMs);
   if (!draft.apply(operation).applied) return "lost";
   if (finished !== undefined) draft.apply({ kind: "drop-records", ids: finished });
   const { exists, version, expiryMs, value, kind } = draft.live;
