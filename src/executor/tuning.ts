@@ -14,6 +14,12 @@ export interface CommitOptions {
   readonly jointKeys: number;
   /** False: the keys of one group get intents too. */
   readonly jointCommits: boolean;
+  /** A disk whose fsync takes longer is slow (G9). */
+  readonly slowFlushUs: number;
+  /** From this number of changed keys on, intents cost more time than the second fsync of shares (G9). */
+  readonly sharedKeys: number;
+  /** A node is busy after so many samples with long waits and at least so many open keys, and until so many calm ones (G9). */
+  readonly busy: { readonly samples: number; readonly leastKeys: number; readonly calmSamples: number };
   /** From this number on, the keys that were only read are checked (T18). */
   readonly checkedKeys: number;
   /** Names beyond this size go into lists, and not into the record (T20). */
@@ -32,6 +38,9 @@ export const DEFAULT_COMMITS: CommitOptions = {
   batchKeys: 1024,
   jointKeys: 4096,
   jointCommits: true,
+  slowFlushUs: 5000,
+  sharedKeys: 64,
+  busy: { samples: 3, leastKeys: 8, calmSamples: 40 },
   checkedKeys: 3,
   recordBytes: 16 << 10,
   largeKeys: 2048,
@@ -74,6 +83,25 @@ export const MAX_LOSSES = 3;
 export const MAX_LARGE_CLAIMS = 256;
 /** An attempt waits for at most one in so many of its keys. With more conflicts, attempts probably wait for each other (T22). */
 export const KEYS_PER_WAIT = 4;
+
+// ---- the way of a commit (G9)
+
+/** A slow disk counts as quick again below this part of `slowFlushUs`. */
+export const QUICK_AGAIN_SHARE = 3 / 4;
+
+export const BUSY = {
+  /** A commit passes about four turns. If each waits this long, they cost as much as a second fsync. */
+  waitUs: 2000,
+  sampleTicks: 100,
+  /** The load is light after so many commits in a row beside few open keys. */
+  lightCommits: 16,
+  /** So is it after this time without a commit. */
+  idleTicks: 10_000,
+  mostHeavyKeys: 32,
+  /** After a relapse, the node has to be calm for so many times as long. */
+  relapseFactor: 4,
+  mostCalmSamples: 640,
+} as const;
 
 // ---- commits
 

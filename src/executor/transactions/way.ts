@@ -6,10 +6,11 @@ import type { Key } from "../../base/key.ts";
 import type { NewPage } from "../../values/structures/tree.ts";
 import { BYTES_PER_KEY, MOST_BYTES_BY_SHARES, PAGE_BYTES_BESIDE, SLOW_FACTOR } from "../tuning.ts";
 import type { Branch, Change, Choice, CommitFacts, Obstacle, Reason, Way } from "./commits.ts";
+import type { Conditions } from "./conditions.ts";
 import { LENGTH_BYTES } from "./hidden-keys.ts";
 import type { TransactionHost } from "./host.ts";
 import { ALL_READS, type Checks, fewChecksOf, STAGING } from "./intents/checks.ts";
-import { choosePrimary, intentBytesOf, newBytesOf, sumOf } from "./limits.ts";
+import { choosePrimary, intentBytesOf, isChange, newBytesOf, sumOf } from "./limits.ts";
 
 /** The usual size of a base in a roster. */
 const BASE_BYTES = 8;
@@ -20,12 +21,12 @@ export type NodeFacts = Pick<
   | "maxEntryBytes"
   | "hasSeveralGroups"
   | "allowsShares"
-  | "hasSlowDisk"
   | "isDistant"
   | "localGroupOf"
   | "groupOf"
   | "jointCommitterOf"
->;
+> &
+  Pick<Conditions, "hasSlowDisk" | "isBusy">;
 
 /** A way without intents. */
 interface JointWay {
@@ -83,16 +84,15 @@ function jointWayOf(keys: readonly Key[], node: NodeFacts, commit: CommitFacts |
   return node.jointCommitterOf(local) === null ? "unavailable" : { way: "joint", reason: "one-group", groups: [local] };
 }
 
-/** Where flushes or round trips are slow, a staged commit answers sooner (T23). */
+/** True if even small commits on several groups take shares. */
 export function takesShares(node: NodeFacts): boolean {
-  return node.hasSeveralGroups() && node.allowsShares() && !node.hasSlowDisk() && !node.isDistant();
+  return node.hasSeveralGroups() && node.allowsShares() && reasonForShares(0, node) !== null;
 }
 
 function sharesOf(keys: readonly Key[], node: NodeFacts, commit: CommitFacts | null): JointWay | Obstacle {
   if (commit !== null && commit.pages.length > 0) return "pages";
   if (commit !== null && sumOf(commit.branches, bytesInShareOf) > MOST_BYTES_BY_SHARES) return "size";
   if (!node.hasSeveralGroups() || !node.allowsShares() || keys.length === 0) return "unavailable";
-  if (!takesShares(node)) return "slow-writes";
   const groups: number[] = [];
   let nameBytes = 0;
   for (const key of keys) {
@@ -102,7 +102,16 @@ function sharesOf(keys: readonly Key[], node: NodeFacts, commit: CommitFacts | n
   }
   if (groups.some((group) => node.jointCommitterOf(group) === null)) return "unavailable";
   if (nameBytes > node.options.recordBytes) return "size";
-  return { way: "shares", reason: "quick-writes", groups: groups.sort((a, b) => a - b) };
+  const changes = commit === null ? keys.length : sumOf(commit.branches, (one) => Number(isChange(one)));
+  const reason = groups.length === 1 ? "one-group" : reasonForShares(changes, node);
+  return reason === null ? "slow-writes" : { way: "shares", reason, groups: groups.sort((a, b) => a - b) };
+}
+
+/** Shares cost less CPU time than a staged commit, and one fsync and one round trip more (G9). */
+function reasonForShares(changes: number, node: NodeFacts): Reason | null {
+  if (!node.hasSlowDisk() && !node.isDistant()) return "quick-writes";
+  if (node.isBusy()) return "busy";
+  return changes >= node.options.sharedKeys ? "large" : null;
 }
 
 /** A share has both the intent of a key and its new entry (G1). */

@@ -40,7 +40,8 @@ export function naiveExecutor(
     onAlarm: (text: string) => {
       throw new Error(text);
     },
-    hasSlowDisk: () => false,
+    flushUs: () => 0,
+    inputWaitUs: () => 0,
     readMany: ((all, how, done) =>
       clock.defer(() =>
         done(

@@ -1,0 +1,78 @@
+/**
+ * The two verdicts about a node on which the way of its commits depends: its disk is slow, and it is busy (G9). Each begins at
+ * one limit and ends at another, so that the way does not flap. Safety depends on neither.
+ */
+import { BUSY, QUICK_AGAIN_SHARE } from "../tuning.ts";
+import type { TransactionHost } from "./host.ts";
+
+export class Conditions {
+  readonly #host: Pick<TransactionHost, "clock" | "options" | "flushUs" | "inputWaitUs">;
+  #hasSlowDisk = false;
+  #isBusy = false;
+  #nextSampleTick = 0;
+  /** Rises with each sample in which input has waited long, and falls with each other one. */
+  #pressure = 0;
+  /** Since the pressure was at its highest. Samples are taken only while the node has commits. */
+  #calmSamples = 0;
+  /** Shares relieve the node. So the end of the pressure does not prove that it could stage its commits again. */
+  #neededSamples: number;
+  #relapseUntilTick = -Infinity;
+  /** The keys of the commits under way. */
+  #openKeys = 0;
+  /** With fewer open keys, the load is light. */
+  #heavyKeys: number;
+  #lightCommits = Infinity;
+
+  constructor(host: Pick<TransactionHost, "clock" | "options" | "flushUs" | "inputWaitUs">) {
+    this.#host = host;
+    this.#neededSamples = host.options.busy.calmSamples;
+    this.#heavyKeys = host.options.busy.leastKeys;
+  }
+
+  hasSlowDisk(): boolean {
+    const limitUs = this.#host.options.slowFlushUs * (this.#hasSlowDisk ? QUICK_AGAIN_SHARE : 1);
+    return (this.#hasSlowDisk = this.#host.flushUs() > limitUs);
+  }
+
+  isBusy(): boolean {
+    const tick = this.#host.clock.tick();
+    if (tick >= this.#nextSampleTick) this.#sample(tick);
+    return this.#isBusy;
+  }
+
+  onBegun(keys: number): void {
+    this.#openKeys += keys;
+    if (this.#isBusy) this.#heavyKeys = Math.max(this.#heavyKeys, Math.min(this.#openKeys / 4, BUSY.mostHeavyKeys));
+    this.#lightCommits = this.#openKeys >= this.#heavyKeys ? 0 : this.#lightCommits + 1;
+  }
+
+  onEnded(keys: number): void {
+    this.#openKeys -= keys;
+  }
+
+  #sample(tick: number): void {
+    const { samples, leastKeys, calmSamples } = this.#host.options.busy;
+    const change = this.#host.inputWaitUs() > BUSY.waitUs ? 1 : -1;
+    const isLight = this.#lightCommits >= BUSY.lightCommits || tick - this.#nextSampleTick > BUSY.idleTicks;
+    this.#nextSampleTick = tick + BUSY.sampleTicks;
+    this.#pressure = Math.min(samples, Math.max(0, this.#pressure + change));
+    this.#calmSamples = this.#pressure === samples ? 0 : this.#calmSamples + 1;
+    if (!this.#isBusy) {
+      if (this.#pressure === samples && !isLight) this.#becomeBusy(tick);
+      return;
+    }
+    const isCalm = this.#calmSamples >= this.#neededSamples;
+    if (change > 0 || !(isCalm || isLight)) return;
+    this.#isBusy = false;
+    this.#pressure = 0;
+    this.#heavyKeys = leastKeys;
+    this.#relapseUntilTick = isLight ? -Infinity : tick + calmSamples * BUSY.sampleTicks;
+  }
+
+  /** If the same load has brought the pressure back at once, the next trial comes later. */
+  #becomeBusy(tick: number): void {
+    const longer = Math.min(BUSY.relapseFactor * this.#neededSamples, BUSY.mostCalmSamples);
+    this.#neededSamples = tick < this.#relapseUntilTick ? longer : this.#host.options.busy.calmSamples;
+    this.#isBusy = true;
+  }
+}
