@@ -81,8 +81,6 @@ export const FRESH_MS = 50;
 export const MAX_LOSSES = 3;
 /** A large attempt claims at most this many keys, because it has to renew each claim (T21). */
 export const MAX_LARGE_CLAIMS = 256;
-/** An attempt waits for at most one in so many of its keys. With more conflicts, attempts probably wait for each other (T22). */
-export const KEYS_PER_WAIT = 4;
 
 // ---- the way of a commit (G9)
 

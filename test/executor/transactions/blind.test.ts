@@ -1,11 +1,10 @@
-/** Goal: a key that a run only overwrites costs no attempt, and any other key does (T22). Method: simulated nodes. */
+/** Goal: a key that a run only overwrites costs a joint commit no attempt, and any other key does (T22). Method: simulated nodes. */
 import { expect, it } from "vitest";
 import { userKey } from "../../../src/base/key.ts";
 import type { CallOutcome } from "../../../src/executor/call.ts";
 import type { Keyspace } from "../../../src/values/keyspace.ts";
 import { KEEP_EXPIRY, NO_EXPIRY, type Step } from "../../../src/values/operation.ts";
 import { Scene, text } from "./scene.ts";
-import { INTENTS } from "../../verification/nodes/transactions/tuning.ts";
 
 const KEYS = ["a", "b", "c", "d", "shared"].map((name) => userKey(name));
 const SHARED = userKey("shared");
@@ -46,29 +45,4 @@ it.each([
   scene.until(() => outcomes.length > 0);
   expect([outcomes[0]?.status, runs > 1, scene.get(3, "shared")]).toEqual(["ok", runsAgain, "mine"]);
   expect(scene.load(3, ["shared"])[0]?.stamp).toBe(3);
-});
-
-it.each([
-  [0, 1],
-  [1000, 2],
-])("a staged attempt waits for a key only within its grace period: %i ms late, %i runs", (lateMs, expected) => {
-  const scene = new Scene({ tuning: { requestMs: 3000, commits: { ...INTENTS, stagedBytes: 1 << 20 } } });
-  const node = scene.node(2);
-  const write = node.write.bind(node);
-  const held: Parameters<typeof write>[] = [];
-  node.write = (...all) => (all[0] === SHARED && all[1].kind === "stage" ? void held.push(all) : write(...all));
-  const outcomes: CallOutcome[] = [];
-  let runs = 0;
-  const run = (keyspace: Keyspace): void => {
-    runs++;
-    for (const key of KEYS) keyspace.apply(key, SET);
-  };
-  node.executor.submit({ keys: KEYS, access: "write", run }, (outcome) => outcomes.push(outcome));
-  scene.until(() => held.length > 0);
-  node.write = write;
-  scene.change(1, { shared: text("theirs") });
-  scene.run(lateMs);
-  for (const all of held) write(...all);
-  scene.until(() => outcomes.length > 0);
-  expect([outcomes[0]?.status, runs, scene.get(3, "shared")]).toEqual(["ok", expected, "mine"]);
 });

@@ -1,7 +1,7 @@
 /**
  * Commits several keys: intents at the secondary keys, then the decision at the primary key, then the reply (T2 to T5).
  * A staged transaction has an intent at its primary key too, and replies before its decision (T23).
- * An attempt waits for others only briefly (T22), so intents cause no deadlock. All state here may be lost at any time.
+ * An attempt waits for no other one (T13), so intents cause no deadlock. All state here may be lost at any time.
  */
 import { assert } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
@@ -17,14 +17,14 @@ import {
   type Transaction,
   type Verdict,
 } from "../../../values/transaction-fields.ts";
-import { CHECKED_AT_ONCE, KEYS_PER_WAIT, MAX_CHECK_ROUNDS, RESOLVED_AT_ONCE, SHARE_FOR_WRITE } from "../../tuning.ts";
+import { CHECKED_AT_ONCE, MAX_CHECK_ROUNDS, RESOLVED_AT_ONCE, SHARE_FOR_WRITE } from "../../tuning.ts";
 import { type Branch, type CommitOutcome, WITHDRAWN } from "../commits.ts";
 import type { FinishedRecords } from "../finished-records.ts";
 import { isList, type KeyList, listsOf, witnessOf } from "../hidden-keys.ts";
 import type { LargeAttempts } from "./large-attempts.ts";
 import { OpenIntents, type Resolutions } from "./resolutions.ts";
 import { hasLongNames, mapWindowed, type TransactionHost, windowFor } from "../host.ts";
-import { intentBytesOf, isChange } from "../limits.ts";
+import { isChange } from "../limits.ts";
 import { type Checks, checksOf, STAGING } from "./checks.ts";
 import { graceOf, issueReceipt, type CommitRequest, stateAfter, TOO_LATE } from "../request.ts";
 import { hasIntent, type IntentReads } from "./reads.ts";
@@ -53,9 +53,6 @@ export interface IntentCommit extends CommitRequest {
   /** The keys that may have an intent. */
   readonly placed: Key[];
   readonly lost: Key[];
-  /** The blind branches whose intents have failed, and how many of them may still be tried again (T22). */
-  readonly hindered: Branch[];
-  waitsLeft: number;
   /** The positions of the entries that this attempt has written. */
   readonly positions: Map<Key, number>;
   rebased: Map<Key, Branch> | null;
@@ -69,17 +66,6 @@ function absentAt({ stamp, position }: Pick<KeyState, "stamp" | "position">): Ke
 }
 
 const NEVER_WRITTEN = absentAt({ stamp: 0, position: 0 });
-
-/** The intent of the branch is certainly not placed. */
-function onFailed({ hindered, lost, transaction }: IntentCommit, branch: Branch): void {
-  if (branch.isBlind === true && branch.isClaimed !== true && branch.key !== transaction.primary) hindered.push(branch);
-  else lost.push(branch.key);
-}
-
-/** An attempt that loses is repeated, but one that is late is refused. So waits end after half of its time. */
-function lastWaitTick({ beganTick, deadlineTick }: IntentCommit): number {
-  return (beganTick + deadlineTick) / 2;
-}
 
 /** Another node can commit a staged transaction at any time, so a later round of checks would prove nothing. */
 function mayRecheck({ checks }: IntentCommit): boolean {
@@ -229,8 +215,6 @@ export class IntentCoordinator {
       mustRecheck: false,
       placed: [],
       lost: [],
-      hindered: [],
-      waitsLeft: terms.awaitsIntents === false ? 0 : branches.length / KEYS_PER_WAIT,
       positions: new Map(),
       rebased: null,
       refusal: null,
@@ -245,12 +229,7 @@ export class IntentCoordinator {
   }
 
   /** A small attempt tries the other keys after a loss too, so that the next one knows all keys that it has to claim. */
-  #forAll(
-    attempt: IntentCommit,
-    some: readonly Branch[],
-    step: "place" | "placeAgain" | "check",
-    then: () => void,
-  ): void {
+  #forAll(attempt: IntentCommit, some: readonly Branch[], step: "place" | "check", then: () => void): void {
     const isLarge = attempt.endAnnouncement !== null;
     mapWindowed(
       some,
@@ -260,16 +239,11 @@ export class IntentCoordinator {
         else this[step](attempt, attempt.rebased?.get(branch.key) ?? branch, end);
       },
       () => {
-        const hindered = attempt.hindered.splice(0);
         if (some.length > 0 && attempt.refusal === null && !this.#isLate(attempt)) attempt.terms.onAnswer?.();
-        attempt.waitsLeft -= hindered.length;
-        if (hindered.length > 0 && !this.#mayWait(attempt)) for (const { key } of hindered) attempt.lost.push(key);
-        const isComplete = attempt.checks === STAGING && hindered.length === 0;
         if (attempt.refusal !== null) this.#giveUp(attempt, attempt.refusal);
         else if (attempt.lost.length > 0)
           this.#giveUp(attempt, { status: "lost", keys: attempt.lost.filter((key) => !isList(key)) });
-        else if (this.#isLate(attempt) && !isComplete) this.#giveUp(attempt, TOO_LATE);
-        else if (hindered.length > 0) this.#forAll(attempt, hindered, "placeAgain", then);
+        else if (this.#isLate(attempt) && attempt.checks !== STAGING) this.#giveUp(attempt, TOO_LATE);
         else then();
       },
       windowFor(
@@ -277,17 +251,6 @@ export class IntentCoordinator {
         attempt.transaction.primary.length,
       ),
     );
-  }
-
-  /**
-   * After its grace period, another node may have revoked a staged attempt. With all its intents, it would end in doubt if
-   * its keys are forgotten meanwhile. While it lacks one, it has certainly lost.
-   */
-  #mayWait(attempt: IntentCommit): boolean {
-    const { checks, beganTick, transaction, waitsLeft, lost } = attempt;
-    const tick = this.#host.clock.tick();
-    if (checks === STAGING && tick >= beganTick + transaction.graceMs) return false;
-    return waitsLeft >= 0 && lost.length === 0 && tick < lastWaitTick(attempt);
   }
 
   /** Keys that were absent at different times may never have been absent together. So a whole round must pass (T18). */
@@ -363,7 +326,7 @@ export class IntentCoordinator {
       }
       if (outcome.status === "not-applied") attempt.refusal ??= outcome;
       else if (outcome.status !== "failed" || outcome.reason === "unchanged") attempt.placed.push(key);
-      else onFailed(attempt, branch);
+      else attempt.lost.push(key);
       if (outcome.status === "ok") attempt.positions.set(key, outcome.position);
       if (outcome.status === "unknown") attempt.lost.push(key);
       if (outcome.status !== "ok" && this.#isLate(attempt))
@@ -377,35 +340,13 @@ export class IntentCoordinator {
     const { key, next } = failed;
     this.#host.read(key, "strong", (now) => {
       if (now.status !== "ok" || now.found) {
-        onFailed(attempt, failed);
+        attempt.lost.push(key);
         done();
         return;
       }
       const branch = { key, next, base: absentAt(now) };
       (attempt.rebased ??= new Map()).set(key, branch);
       this.place(attempt, branch, done);
-    });
-  }
-
-  /** Waits until the key has no intent, and takes its state then as the base (T22). */
-  placeAgain(attempt: IntentCommit, failed: Branch, done: () => void): void {
-    const { key } = failed;
-    const untilTick = Math.min(this.#host.clock.tick() + attempt.transaction.graceMs / 2, lastWaitTick(attempt));
-    this.#resolver.drain(key, untilTick, (now) => {
-      if (now.status !== "ok" || now.kind !== "string") {
-        attempt.lost.push(key);
-        done();
-        return;
-      }
-      const { found, kind, value, expiryMs, stamp, position } = now;
-      const branch = { ...failed, base: { content: found ? { kind, value, expiryMs } : null, stamp, position } };
-      (attempt.rebased ??= new Map()).set(key, branch);
-      if (intentBytesOf(branch) + attempt.primary.key.length <= this.#host.maxEntryBytes())
-        this.place(attempt, branch, done);
-      else {
-        attempt.lost.push(key);
-        done();
-      }
     });
   }
 
