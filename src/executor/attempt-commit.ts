@@ -209,8 +209,8 @@ function branchesOf({ run, claimed, loads }: FinalRun): Branch[] {
       base.content === null && !run.usesStamps && (run.pages.length === 0 || !needsItsStamp(next));
     const isClaimed = claims?.has(key) === true;
     // A contended key gets an intent, which also ends its claim.
-    const role = key === run.looks?.primary ? "last" : isClaimed ? undefined : run.looks?.keys.get(key);
-    return { key, base, next, isClaimed, needsOnlyAbsence, role, isBlind: isBlind(run, key, base) };
+    const isLook = !isClaimed && run.looks?.has(key) === true;
+    return { key, base, next, isClaimed, needsOnlyAbsence, isLook, isBlind: isBlind(run, key, base) };
   });
 }
 

@@ -29,9 +29,8 @@ export class Draft {
   revisionBefore = 0;
   /** The latest call that changed the key; -1 = none. */
   changedBy = -1;
-  /** The first part of the run that did more than look at the key, and the last one that used it; -1 = none. */
-  neededFrom = -1;
-  lastPart = -1;
+  /** A part of the run has done more than look at the key. */
+  isNeeded = false;
   /** Pages that the results of tasks have replaced, or that were such results. */
   garbage: readonly Garbage[] = NO_GARBAGE;
   #isFromTask = false;

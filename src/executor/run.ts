@@ -16,14 +16,7 @@ import {
 } from "../values/structures/tree.ts";
 import type { Draft } from "./draft.ts";
 import { MAX_RUN_KEYS, maxChangedKeys, tooManyBytes, tooManyChanges } from "./limits.ts";
-import {
-  type Footprint,
-  type KeyEvent,
-  type Looks,
-  type RunInput,
-  Workspace,
-  type WorkspaceParts,
-} from "./workspace.ts";
+import { type Footprint, type KeyEvent, type RunInput, Workspace, type WorkspaceParts } from "./workspace.ts";
 import type { MissedList } from "./lists/list-loads.ts";
 import type { TaskReport } from "./tasks/run-tasks.ts";
 import { lowerPurpose, PURPOSE, type Purpose } from "../values/purpose.ts";
@@ -75,7 +68,7 @@ export interface RunResult extends Writes {
   readonly usesStamps: boolean;
   /** A call has failed for that. The lists of keys are cut off then. */
   readonly hasTooManyKeys?: boolean;
-  readonly looks: Looks | null;
+  readonly looks: ReadonlySet<Key> | null;
   readonly tasks: TaskReport | null;
   /**
    * The indexes of calls that failed after a change, or changed a key whose new stamp another call had seen. There is no

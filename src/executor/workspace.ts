@@ -63,12 +63,6 @@ export interface WorkspaceParts {
 
 export type KeyEvent = readonly [key: Key, eventClass: string, event: string];
 
-export interface Looks {
-  /** See `role` of Branch. */
-  readonly keys: ReadonlyMap<Key, "look" | "late-look">;
-  readonly primary: Key;
-}
-
 /** What a call did. */
 export interface Footprint {
   readonly keys: readonly Key[];
@@ -100,7 +94,6 @@ export class Workspace implements Keyspace {
   #lists: RunLists | null = null;
   #call = 0;
   #command = 0;
-  #part = 0;
   #commandPurpose: Purpose = PURPOSE.adds;
   #callPurpose: Purpose = PURPOSE.removes;
   #isLooking = false;
@@ -171,23 +164,17 @@ export class Workspace implements Keyspace {
   };
 
   beginPart(kind: "look" | "any"): void {
-    this.#part++;
     this.tasks.work = 0;
     this.#isLooking = kind === "look";
     this.#hasLooked ||= this.#isLooking;
   }
 
-  /** The changed key that was needed last, and the keys that were only looked at (T17, T23). Null without such keys. */
-  looks(): Looks | null {
+  /** The keys that were only looked at (T23). Null if no part was a look. */
+  looks(): ReadonlySet<Key> | null {
     if (!this.#hasLooked) return null;
-    let primary: Draft | undefined;
-    for (const draft of this.drafts.values())
-      if (draft.revision > 0 && draft.neededFrom > (primary?.neededFrom ?? -1)) primary = draft;
-    if (primary === undefined) return null;
-    const keys = new Map<Key, "look" | "late-look">();
-    for (const { key, neededFrom, lastPart, revision } of this.drafts.values())
-      if (neededFrom < 0 && revision === 0) keys.set(key, lastPart < primary.neededFrom ? "look" : "late-look");
-    return keys.size === 0 ? null : { keys, primary: primary.key };
+    const keys = new Set<Key>();
+    for (const { key, isNeeded, revision } of this.drafts.values()) if (!isNeeded && revision === 0) keys.add(key);
+    return keys;
   }
 
   hold(bytes: number): void {
@@ -425,8 +412,7 @@ export class Workspace implements Keyspace {
 
   #use(key: Key): Draft {
     const draft = this.drafts.get(key) ?? this.#open(key);
-    draft.lastPart = this.#part;
-    if (!this.#isLooking && draft.neededFrom < 0) draft.neededFrom = this.#part;
+    draft.isNeeded ||= !this.#isLooking;
     if (draft.call !== this.#call) {
       draft.call = this.#call;
       draft.revisionBefore = draft.revision;

@@ -9,7 +9,7 @@ import type { Branch, Change, Choice, CommitFacts, Obstacle, Reason, Way } from 
 import type { Conditions } from "./conditions.ts";
 import { LENGTH_BYTES } from "./hidden-keys.ts";
 import type { TransactionHost } from "./host.ts";
-import { ALL_READS, type Checks, fewChecksOf, STAGING } from "./intents/checks.ts";
+import { ALL_READS, type Checks, NOTHING, STAGING } from "./intents/checks.ts";
 import { choosePrimary, intentBytesOf, isChange, newBytesOf, sumOf } from "./limits.ts";
 
 /** The usual size of a base in a roster. */
@@ -122,7 +122,7 @@ function bytesInShareOf(branch: Branch): number {
 function intentWayOf(commit: CommitFacts, primary: Change, node: NodeFacts): Way {
   if (commit.hasLists) return commit.allowsChecks === true ? "checked" : "decided";
   if (mayStage(commit, primary, node)) return "staged";
-  const saved = savedByChecks(commit.branches, fewChecksOf(primary));
+  const saved = savedByChecks(commit.branches, NOTHING);
   const cost = node.options.checkedKeys + Math.floor(intentBytesOf(primary) / BYTES_PER_KEY);
   if (saved < cost || (saved < SLOW_FACTOR * cost && node.isDistant())) return "decided";
   return intentBytesOf(primary) + primary.key.length <= node.maxEntryBytes() ? "checked" : "decided";

@@ -198,7 +198,7 @@ describe("a pipeline", () => {
     expect(await client.receiveMany(4)).toEqual([OK, [1, bulk("1")], OK, [2, bulk("2")]]);
   });
 
-  it("writes no intent for the keys that it reads between writes (T17)", async () => {
+  it("writes no intent for the keys that it reads between writes (T23)", async () => {
     const { client, service } = await startTestServer();
     const written = new Set<string>();
     service.forceWrite = (name) => void written.add(name);

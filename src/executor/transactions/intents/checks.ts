@@ -1,5 +1,5 @@
-/** Which keys of a commit get intents, and which are only checked (T17, T18, T23). */
-import type { Branch, Change, Choice } from "../commits.ts";
+/** Which keys of a commit get intents, and which are only checked (T18, T23). */
+import type { Branch, Choice } from "../commits.ts";
 import { isChange } from "../limits.ts";
 
 export interface Checks {
@@ -8,19 +8,14 @@ export interface Checks {
   readonly holdsPrimary: boolean;
 }
 
-const LOOKS: Checks = { isChecked: ({ role }) => role === "look", holdsPrimary: false };
-const NOTHING: Checks = { isChecked: () => false, holdsPrimary: false };
+export const NOTHING: Checks = { isChecked: () => false, holdsPrimary: false };
 const ALL_HELD: Checks = { isChecked: () => false, holdsPrimary: true };
 /** A contended key gets an intent, which also ends its claim. */
 export const ALL_READS: Checks = { isChecked: (one) => !isChange(one) && one.isClaimed !== true, holdsPrimary: true };
-export const STAGING: Checks = { isChecked: ({ role }) => role === "look" || role === "late-look", holdsPrimary: true };
+export const STAGING: Checks = { isChecked: ({ isLook }) => isLook === true, holdsPrimary: true };
 
-export function fewChecksOf(primary: Change): Checks {
-  return primary.role === "last" ? LOOKS : NOTHING;
-}
-
-export function checksOf({ way, reason }: Choice, primary: Change): Checks {
+export function checksOf({ way, reason }: Choice): Checks {
   if (way === "staged") return STAGING;
   if (way === "checked") return ALL_READS;
-  return reason === "lists" ? ALL_HELD : fewChecksOf(primary);
+  return reason === "lists" ? ALL_HELD : NOTHING;
 }

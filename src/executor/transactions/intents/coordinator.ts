@@ -183,7 +183,7 @@ export class IntentCoordinator {
     const host = this.#host;
     const { choice, primary, writer, deadlineTick, done, terms } = request;
     const { stamp, position } = primary.base;
-    const checks = checksOf(choice, primary);
+    const checks = checksOf(choice);
     const branches = checks === STAGING ? this.stagedBranches(request) : request.branches;
     const mark =
       checks === STAGING ? STAGED : choice.reason === "lists" || branches.some(checks.isChecked) ? HOLDING : "";
@@ -225,7 +225,7 @@ export class IntentCoordinator {
   /** The reply of a guest is offered before any check, and could not be taken back. So its reads get intents (H3). */
   stagedBranches({ branches, terms }: CommitRequest): readonly Branch[] {
     if (terms.receipt === undefined) return branches;
-    return branches.map((branch) => (STAGING.isChecked(branch) ? { ...branch, role: undefined } : branch));
+    return branches.map((branch) => (STAGING.isChecked(branch) ? { ...branch, isLook: false } : branch));
   }
 
   /** A small attempt tries the other keys after a loss too, so that the next one knows all keys that it has to claim. */
@@ -281,7 +281,7 @@ export class IntentCoordinator {
     checkFrom(0);
   }
 
-  /** All intents are chosen. If the key still has its stamp, it had its value when this round began (T17, T18). */
+  /** All intents are chosen. If the key still has its stamp, it had its value when this round began (T18, T23). */
   check(attempt: IntentCommit, branch: Branch, done: () => void): void {
     const { key, base, needsOnlyAbsence } = branch;
     const judge = (now: ReadOutcome): void => {

@@ -1,6 +1,6 @@
 /**
  * Reads of keys that have an intent (T9). They write nothing and wait for nobody, unless the value has expired (T10), or
- * the transaction holds its keys (T17, T18, T23).
+ * the transaction holds its keys (T18, T23).
  */
 import { assert } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";

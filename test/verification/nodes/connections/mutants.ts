@@ -198,13 +198,13 @@ export const CONNECTION_MUTANTS: readonly NodesMutant[] = [
   },
   {
     name: "look-is-not-checked",
-    rule: "T17",
+    rule: "T23",
     plan: BUSY_WITH_INTENTS,
     apply: around(IntentCoordinator, "checkMany", (_check, [, , done]) => done()),
   },
   {
     name: "read-passes-holding-intent",
-    rule: "T17",
+    rule: "T23",
     plan: BUSY_WITH_INTENTS,
     apply: around(IntentReads, "complete", (complete, [key, found, done]) => complete(key, found, done, "pass")),
   },

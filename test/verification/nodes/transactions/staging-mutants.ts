@@ -133,7 +133,7 @@ const foreignBarrier = scenario("new,new", (scene) => {
 const failedCheck = scenario("lost absent,absent", (scene) => {
   scene.set("n2", C, "changed");
   scene.isHeld = (_key, { kind }) => kind === "resolve";
-  scene.begin([A, B], [{ key: C, base: UNWRITTEN, next: "unchanged", role: "late-look" }]);
+  scene.begin([A, B], [{ key: C, base: UNWRITTEN, next: "unchanged", isLook: true }]);
   scene.until("the commit ends", () => scene.outcomes.length > 0);
   return `${scene.outcomes[0]?.status} ${scene.valuesAt("n2")}`;
 });
@@ -149,7 +149,7 @@ function committedUnchecked(isChanged: boolean): (scene: StagingScene) => string
         void answers.push(() => sink.onWrite(tag, { status: "unknown", message: "its member has died" }));
       write(key, operation, key === B && operation.kind === "stage" ? { ...IGNORE_REPLIES, onWrite } : sink, tag);
     };
-    scene.begin([A, B], [{ key: C, base: UNWRITTEN, next: "unchanged", role: "late-look" }]);
+    scene.begin([A, B], [{ key: C, base: UNWRITTEN, next: "unchanged", isLook: true }]);
     scene.until("the intent is placed", () => answers.length > 0);
     if (isChanged) scene.set("n2", C, "changed");
     const values = scene.valuesAt("n2");
@@ -174,7 +174,7 @@ const changedLookOfGuest = scenario("absent,absent", (scene) => {
   const receipt = { onIssued: () => undefined, whenReceived: () => undefined };
   scene.set("n2", C, "changed");
   scene.isHeld = (_key, { kind }) => kind === "resolve" || kind === "revoke";
-  scene.begin([A, B], [{ key: C, base: UNWRITTEN, next: "unchanged", role: "look" }], { ...NO_TERMS, receipt });
+  scene.begin([A, B], [{ key: C, base: UNWRITTEN, next: "unchanged", isLook: true }], { ...NO_TERMS, receipt });
   scene.run(20);
   return scene.valuesAt("n2");
 });
@@ -221,9 +221,7 @@ const BY_NAME: Record<string, readonly [rule: string, apply: NodesMutant["apply"
   "staged-condition-without-intent": [
     "T23",
     around(IntentCoordinator, "begin", (begin, [request]) => {
-      const branches = request.branches.map((one) =>
-        one.next === "unchanged" ? { ...one, role: "late-look" as const } : one,
-      );
+      const branches = request.branches.map((one) => (one.next === "unchanged" ? { ...one, isLook: true } : one));
       begin({ ...request, branches });
     }),
     changedCondition,
