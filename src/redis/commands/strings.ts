@@ -244,6 +244,8 @@ function pairs(
 const mset: DataHandler = (args, client, facts) => {
   const operations = pairs(args, "mset", UNCONDITIONAL, facts);
   if ("kind" in operations) return operations;
+  const [first] = operations;
+  if (first !== undefined && operations.length === 1) return write(keyAt(args, 1, client), first, renderSet);
   return { kind: "write-many", keys: keysFrom(args, 1, 2, client), operations, render: renderManyOk };
 };
 

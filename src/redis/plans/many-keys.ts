@@ -1,9 +1,9 @@
 /**
- * The outcomes of a command that can have several keys. In a call, they are those of its steps. WATCH, and such a command
- * on a single key, send an operation for each key instead, of which a bounded number run at once.
+ * The outcomes of a command that can have several keys. In a call, they are those of its steps. WATCH, and such a read
+ * of a single key, send a read for each key instead, of which a bounded number run at once.
  */
 import type { Key } from "../../base/key.ts";
-import type { Operation, ReadOutcome, WriteOutcome } from "../../values/operation.ts";
+import type { ReadOutcome, WriteOutcome } from "../../values/operation.ts";
 import { lengthOfRoot } from "../../values/structures/paged-string.ts";
 import { unlessDamaged } from "../../values/structures/byte-string.ts";
 
@@ -22,33 +22,28 @@ const NO_VALUE = new Uint8Array(0);
 
 export class ManyKeys {
   readonly keys: readonly Key[];
-  /** One per key; null for reads. */
-  readonly operations: readonly Operation[] | null;
   /** Answers to reads, in the order of the keys. */
   readonly reads: (ReadOutcome | null)[];
   issued = 0;
   finished = 0;
   /** Of the results of the writes. */
   sum = 0;
-  /** The first write that was refused or has an unknown outcome, and the first read that failed. */
-  failedWrite: WriteOutcome | null = null;
+  /** The first read that failed. */
   refusedRead: ReadOutcome | null = null;
   #pagedBytes = 0;
   readonly #keeping: Keeping;
   readonly #window: number;
 
-  constructor(keys: readonly Key[], operations: readonly Operation[] | null, keeping: Keeping = "values") {
+  constructor(keys: readonly Key[], keeping: Keeping = "values") {
     this.keys = keys;
     this.#keeping = keeping;
     this.#window = keeping === "values" ? WINDOW : EXISTENCE_WINDOW;
-    this.operations = operations;
-    this.reads = operations === null ? keys.map(() => null) : [];
+    this.reads = keys.map(() => null);
   }
 
-  /** After a refusal or an unknown outcome no further operation is issued. */
+  /** After a refusal no further read is issued. */
   get mayIssue(): boolean {
-    const hasFailed = this.failedWrite !== null || this.refusedRead !== null;
-    return !hasFailed && this.issued < this.keys.length && this.issued - this.finished < this.#window;
+    return this.refusedRead === null && this.issued < this.keys.length && this.issued - this.finished < this.#window;
   }
 
   get isComplete(): boolean {
@@ -68,8 +63,7 @@ export class ManyKeys {
 
   addWrite(outcome: WriteOutcome): void {
     this.finished++;
-    if (outcome.status === "not-applied" || outcome.status === "unknown") this.failedWrite ??= outcome;
-    else if (outcome.status === "ok" && typeof outcome.result === "number") this.sum += outcome.result;
+    if (outcome.status === "ok" && typeof outcome.result === "number") this.sum += outcome.result;
   }
 
   addRead(index: number, outcome: ReadOutcome): void {

@@ -49,7 +49,7 @@ export function renderSteps(
 }
 
 function manyOutcome(plan: ReadManyPlan | WriteManyPlan, answers: readonly StepAnswer[], position: number): ManyKeys {
-  const many = new ManyKeys(plan.keys, plan.kind === "write-many" ? plan.operations : null);
+  const many = new ManyKeys(plan.keys);
   answers.forEach((answer, at) => {
     if (plan.kind === "write-many") many.addWrite(writeOutcomeOf(answer, position));
     else many.addRead(at, readOutcomeOf(answer, position));

@@ -119,20 +119,14 @@ export function renderVersion(out: ReplyWriter, outcome: WriteOutcome): void {
   else out.null();
 }
 
-/** True: an error was written. */
-function manyFailed(out: ReplyWriter, { failedWrite }: ManyKeys): boolean {
-  if (failedWrite !== null) writeRefused(out, failedWrite);
-  return failedWrite !== null;
-}
-
 /** MSET. */
-export function renderManyOk(out: ReplyWriter, many: ManyKeys): void {
-  if (!manyFailed(out, many)) out.simple("OK");
+export function renderManyOk(out: ReplyWriter): void {
+  out.simple("OK");
 }
 
 /** DEL: the number of keys that existed. */
 export function renderManySum(out: ReplyWriter, many: ManyKeys): void {
-  if (!manyFailed(out, many)) out.integer(many.sum);
+  out.integer(many.sum);
 }
 
 type WriteRead = (out: ReplyWriter, read: ReadOk, facts: DataFacts) => void;
