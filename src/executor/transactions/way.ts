@@ -55,6 +55,14 @@ export function isJoint({ way }: Choice): boolean {
   return way === "joint" || way === "shares";
 }
 
+/**
+ * An overwrite that was declined gets a load and a run. The usual cause is an old value that is only on disk (G1). Then slow
+ * disks are the limit, and a further try by shares would add to their work.
+ */
+export function isDeclineFinal({ reason }: Choice): boolean {
+  return reason === "busy" || reason === "large";
+}
+
 /** Otherwise a commit with intents begins when its pages are written (C16). */
 export function hasPagesBeside({ branches, pages }: Pick<CommitFacts, "branches" | "pages">): boolean {
   return pages.length > 0 && branches.length > 1 && bytesOfPages(pages) <= PAGE_BYTES_BESIDE;
