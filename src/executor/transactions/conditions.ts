@@ -2,11 +2,16 @@
  * The two verdicts about a node on which the way of its commits depends: its disk is slow, and it is busy (G9). Each begins at
  * one limit and ends at another, so that the way does not flap. Safety depends on neither.
  */
+import type { Clock } from "../../base/clock.ts";
 import { BUSY, QUICK_AGAIN_SHARE } from "../tuning.ts";
 import type { TransactionHost } from "./host.ts";
 
+type ConditionsHost = Pick<TransactionHost, "options" | "flushUs" | "inputWaitUs"> & {
+  readonly clock: Pick<Clock, "tick">;
+};
+
 export class Conditions {
-  readonly #host: Pick<TransactionHost, "clock" | "options" | "flushUs" | "inputWaitUs">;
+  readonly #host: ConditionsHost;
   #hasSlowDisk = false;
   #isBusy = false;
   #nextSampleTick = 0;
@@ -23,7 +28,7 @@ export class Conditions {
   #heavyKeys: number;
   #lightCommits = Infinity;
 
-  constructor(host: Pick<TransactionHost, "clock" | "options" | "flushUs" | "inputWaitUs">) {
+  constructor(host: ConditionsHost) {
     this.#host = host;
     this.#neededSamples = host.options.busy.calmSamples;
     this.#heavyKeys = host.options.busy.leastKeys;
@@ -52,7 +57,7 @@ export class Conditions {
 
   #sample(tick: number): void {
     const { samples, leastKeys, calmSamples } = this.#host.options.busy;
-    const change = this.#host.inputWaitUs() > BUSY.waitUs ? 1 : -1;
+    const change = this.#host.inputWaitUs() > (this.#isBusy ? BUSY.lastingWaitUs : BUSY.waitUs) ? 1 : -1;
     const isLight = this.#lightCommits >= BUSY.lightCommits || tick - this.#nextSampleTick > BUSY.idleTicks;
     this.#nextSampleTick = tick + BUSY.sampleTicks;
     this.#pressure = Math.min(samples, Math.max(0, this.#pressure + change));

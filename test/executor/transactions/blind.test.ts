@@ -1,5 +1,5 @@
 /** Goal: a key that a run only overwrites costs a joint commit no attempt, and any other key does (T22). Method: simulated nodes. */
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
 import { userKey } from "../../../src/base/key.ts";
 import type { CallOutcome } from "../../../src/executor/call.ts";
 import type { Keyspace } from "../../../src/values/keyspace.ts";
@@ -28,7 +28,8 @@ it.each([
   const scene = new Scene();
   scene.change(1, { shared: text("old") });
   scene.run(20);
-  const resume = scene.stopBefore("commit", 1, { other: text("theirs"), shared: text("theirs") });
+  const { commits } = scene.node(2);
+  const commit = vi.spyOn(commits, "commit").mockImplementationOnce(() => undefined);
   const outcomes: CallOutcome[] = [];
   let runs = 0;
   const run = (keyspace: Keyspace): void => {
@@ -39,9 +40,10 @@ it.each([
     }
   };
   scene.node(2).executor.submit({ keys: KEYS, access: "write", run }, (outcome) => outcomes.push(outcome));
-  scene.until(() => runs > 0);
-  scene.run(3);
-  expect(resume()?.status).toBe("ok");
+  scene.until(() => commit.mock.calls.length > 0);
+  expect(scene.change(1, { shared: text("theirs") }).status).toBe("ok");
+  scene.run(20);
+  for (const held of commit.mock.calls.slice(0, 1)) commits.commit(...held);
   scene.until(() => outcomes.length > 0);
   expect([outcomes[0]?.status, runs > 1, scene.get(3, "shared")]).toEqual(["ok", runsAgain, "mine"]);
   expect(scene.load(3, ["shared"])[0]?.stamp).toBe(3);

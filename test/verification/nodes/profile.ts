@@ -23,6 +23,8 @@ export interface Profile {
   readonly probes?: (world: World) => readonly (() => () => void)[];
   /** Has the cluster to itself, after the last reads of the workload. It may run the time, and stop and start nodes. */
   readonly epilogue?: ((world: World) => void) | undefined;
+  /** The part of its seeds with several groups in which nodes change the way of their commits. */
+  readonly changingWays?: number;
   readonly seedsForAll?: number;
   /** The seed of the short tests, by default 1. */
   readonly cheapSeed?: number;
@@ -37,6 +39,8 @@ export interface NodesPlan {
   readonly isHealthy?: boolean;
   /** Redis servers take a few busy connections for a crowd, shed them at once, and may brake writers. */
   readonly isOverloaded?: boolean;
+  /** See shares/changing-ways.ts. */
+  readonly changesWays?: boolean;
   /** A queue fills the nodes, and its consumers must get them out (backlog.ts). */
   readonly hasBacklog?: boolean;
   /** This work gets hardly any time (everything/starvation.ts). */

@@ -25,6 +25,7 @@ import { OlderRelease } from "./older.ts";
 import { Operator } from "./operator.ts";
 import type { Client, NodesPlan, Profile, Workload, World } from "./profile.ts";
 import { findDisagreement } from "./replicas/agreement.ts";
+import { swingPressure, withChangingWays } from "./shares/changing-ways.ts";
 import { checkedMedium } from "./replicas/checked-medium.ts";
 
 export interface NodesRunOptions extends Partial<NodesPlan> {
@@ -44,11 +45,13 @@ const AGREEMENT_STEP_MS = 250;
 const MOST_VIOLATIONS = 12;
 const STACK_LINES = 10;
 const CLOCK_STREAM = 0x636c6f63;
+const WAY_STREAM = 0x77617973;
 const PLAN_STREAM = 0x6e6f6465;
 
 export function runNodes(profile: Profile, seed: number, options: NodesRunOptions = {}): SeedResult {
   const run = new Run(profile, seed, options);
   const removals = [...(profile.probes?.(run) ?? []), ...run.probes].map((apply) => apply());
+  if (run.plan.changesWays === true) removals.push(swingPressure(run, new Random(~seed ^ WAY_STREAM))());
   try {
     return run.run();
   } finally {
@@ -124,7 +127,10 @@ class Run implements World {
   constructor(profile: Profile, seed: number, options: NodesRunOptions) {
     const random = new Random(seed ^ PLAN_STREAM);
     this.random = new Random(random.next32());
-    this.plan = drawPlan(random, profile, options);
+    const plan = drawPlan(random, profile, options);
+    const ways = new Random(seed ^ WAY_STREAM);
+    const changesWays = options.tuning === undefined && ways.chance(profile.changingWays ?? 0);
+    this.plan = changesWays ? withChangingWays(plan, ways) : plan;
     compareFastSteps();
     const hardware = drawHardware(random, options, this.plan);
     const { clocks, ...timing } = drawClocks(new Random(seed ^ CLOCK_STREAM), this.plan, hardware.wallSkewMs);

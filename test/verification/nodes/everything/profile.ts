@@ -97,6 +97,7 @@ export const EVERYTHING: Profile = {
   workload: (world) => new ShortLives(world, new EverythingWorkload(world)),
   probes,
   epilogue: drawOutage,
+  changingWays: 0.5,
   mustOccur: [
     ...["FLUSHDB", "ASYNC", "FLUSHALL", "MULTI", "backup", "collected key", "DISKFULL"],
     ...["burst of writes", "burst of deletions", "burst of expiring", "imported key", "indexed key"],

@@ -8,6 +8,7 @@ import type { JointScene } from "./scene.ts";
 export class Stream {
   readonly replies: RespValue[] = [];
   longestMs = 0;
+  #isStopped = false;
 
   constructor(scene: JointScene, id: string, commandOf: (count: number) => Words, pauseMs = 0) {
     let sentUs = 0;
@@ -18,9 +19,13 @@ export class Stream {
     const line = scene.server(id).connect((reply) => {
       this.replies.push(reply);
       this.longestMs = Math.max(this.longestMs, (scene.time.nowUs - sentUs) / 1000);
-      scene.time.after(1 + 1000 * pauseMs, send);
+      if (!this.#isStopped) scene.time.after(1 + 1000 * pauseMs, send);
     });
     send();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
   }
 
   get errors(): string[] {

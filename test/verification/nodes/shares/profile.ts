@@ -19,6 +19,7 @@ import { GROUP_OUTAGE_COUNTS } from "../joint/outages.ts";
 import { checkVerdicts } from "../joint/probes.ts";
 import type { NodesPlan, Profile, World } from "../profile.ts";
 import { watchRunningProcess } from "../running-process.ts";
+import { WAY_COUNTS } from "./changing-ways.ts";
 import { SHARE_MUTANTS } from "./mutants.ts";
 
 const DELAYS_MS = [1, 10, 10, 100, 300, 1500];
@@ -96,7 +97,8 @@ function withShares(name: string, base: Profile, mustOccur: readonly string[]): 
       ...countShares(world),
       ...disturbCalls(world),
     ],
-    mustOccur: [...SHARE_COUNTS, ...mustOccur],
+    changingWays: 0.5,
+    mustOccur: [...SHARE_COUNTS, ...WAY_COUNTS, ...mustOccur],
   };
 }
 

@@ -9,7 +9,6 @@ import { Shares } from "../../../../src/executor/transactions/shares/shares.ts";
 import { JointCoordinator, type Round } from "../../../../src/replica/joint/coordinator.ts";
 import type { NodesOptions } from "../../../../src/sim/nodes.ts";
 import type { Keyspace } from "../../../../src/values/keyspace.ts";
-import { engineMedium } from "../../swarm/engine-medium.ts";
 import { around } from "../../swarm/mutants/replaced.ts";
 import type { Words } from "../connections/server.ts";
 import { textOf, writes } from "../joint/scene.ts";
@@ -335,35 +334,6 @@ it.each([6, 9])("overwrites of the same keys progress at all of %i nodes (G7)", 
     expect(streams.flatMap(({ errors }) => errors)).toEqual([]);
     expect(Math.min(...streams.map(({ replies }) => replies.length))).toBeGreaterThan(3);
   }, nodes);
-});
-
-it("mechanical disks keep the staged commit, which needs one flush (T23)", () => {
-  const FLUSH_MS = 12;
-  withServers(
-    (scene, counts) => {
-      for (let count = 0; count < 40; count++) for (const key of ["{a}x", "{b}x"]) scene.set("n1", userKey(key), "old");
-      scene.run(1000);
-      const medianMs = (commandOf: (at: number) => Words): number => {
-        const times = [1, 2, 3, 4, 5].map((at) => {
-          scene.run(300);
-          const beganUs = scene.time.nowUs;
-          expect(pipeline(scene, "n1", [commandOf(at)])).toEqual(["OK"]);
-          return (scene.time.nowUs - beganUs) / 1000;
-        });
-        return times.toSorted((a, b) => a - b)[2] ?? Number.NaN;
-      };
-      const oneFlushMs = medianMs((at) => ["MSET", `{b}${at}`, "1", `{b}-${at}`, "1"]);
-      expect(medianMs((at) => ["MSET", `{a}+${at}`, "1", `{b}+${at}`, "1"])).toBeLessThan(1.5 * oneFlushMs);
-      expect(counts).toEqual({ withIntents: 5, byShares: 0 });
-    },
-    6,
-    {
-      medium: engineMedium({ extentBytes: 256 << 10, isEager: false }),
-      capacityBytes: 16 << 20,
-      leastFlushUs: 1000 * FLUSH_MS,
-      mostFlushUs: 1000 * FLUSH_MS,
-    },
-  );
 });
 
 it("a group restores a lost disk as quickly beside a share whose deciding group has no majority (G3)", () => {

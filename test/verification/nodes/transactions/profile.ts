@@ -30,6 +30,7 @@ export const TRANSACTIONS: Profile = {
     ] as const),
   }),
   workload: (world) => new ShortLives(world, new TransactionWorkload(world)),
+  changingWays: 0.4,
   mustOccur: [
     "several keys changed",
     "unknown",

@@ -1,0 +1,124 @@
+// Goal: on HDDs, a commit on several groups takes the way that suits its size and the load of its node (G9).
+// Method: six nodes with Redis servers and the product's defaults, on virtual time. Only a `Processor` makes computing take time.
+import { expect, it } from "vitest";
+import { Random } from "../../../../src/base/random.ts";
+import type { NodesOptions } from "../../../../src/sim/nodes.ts";
+import { engineMedium } from "../../swarm/engine-medium.ts";
+import type { Words } from "../connections/server.ts";
+import { msetOf, Stream } from "../joint/stream.ts";
+import { Processor } from "../overload/processor.ts";
+import { inShareScene, type ShareScene } from "./scene.ts";
+
+const FLUSH_MS = 12;
+
+function onHdds<T>(play: (scene: ShareScene) => T, options: Partial<NodesOptions> = {}): T {
+  const medium = engineMedium({ extentBytes: 256 << 10, isEager: false });
+  const flushes = { leastFlushUs: 1000 * FLUSH_MS, mostFlushUs: 1000 * FLUSH_MS };
+  const playServed = (scene: ShareScene): T => {
+    scene.serve();
+    scene.run(1000); // the nodes measure their disks
+    return play(scene);
+  };
+  return inShareScene(playServed, 6, { medium, capacityBytes: 16 << 20, ...flushes, ...options });
+}
+
+/** Of n1, such as `{ "shares, busy": 3 }`. */
+function waysDuring(scene: ShareScene, work: () => void): Record<string, number> {
+  const { figures } = scene.node("n1").commits;
+  figures.ways.clear();
+  work();
+  return Object.fromEntries(figures.listWays().map(({ way, reason, count }) => [`${way}, ${reason}`, count]));
+}
+
+/** The keys alternate between the tags. "{b}" is the group of n1, and "{a}" the other one, which decides. */
+function keysOf(count: number, name: string, tags = ["{a}", "{b}"]): string[] {
+  return Array.from({ length: count }, (_, at) => `${tags[at % tags.length]}${name}${at}`);
+}
+
+function mset(scene: ShareScene, keys: readonly string[], value = "v".repeat(100)): void {
+  expect(scene.answerOf(scene.command("n1", "MSET", ...keys.flatMap((key) => [key, value])))).toBe("OK");
+}
+
+function medianMs(scene: ShareScene, name: string, tags: string[]): number {
+  const times = [1, 2, 3, 4, 5].map((at) => {
+    scene.run(300);
+    const beganUs = scene.time.nowUs;
+    mset(scene, keysOf(2, `${name}${at}-`, tags));
+    return (scene.time.nowUs - beganUs) / 1000;
+  });
+  return times.toSorted((a, b) => a - b)[2] ?? Number.NaN;
+}
+
+it.each([
+  [["{a}", "{b}"], "staged, slow-writes"],
+  [["{a}"], "shares, one-group"],
+])("one caller's MSET on %j waits for one fsync", (tags, way) => {
+  onHdds((scene) => {
+    const oneFlushMs = medianMs(scene, "own", ["{b}"]);
+    const ways = waysDuring(scene, () => expect(medianMs(scene, "any", tags)).toBeLessThan(1.5 * oneFlushMs));
+    expect(ways).toEqual({ [way]: 5 });
+  });
+});
+
+it("a large commit takes shares at an idle node", () => {
+  onHdds((scene) => {
+    expect(waysDuring(scene, () => mset(scene, keysOf(63, "few")))).toEqual({ "staged, slow-writes": 1 });
+    expect(waysDuring(scene, () => mset(scene, keysOf(64, "many")))).toEqual({ "shares, large": 1 });
+  });
+});
+
+it("with CPU time to spare, GET and SET on a shared connection keep the rate of staged commits", () => {
+  const repliesWith = (jointCommits: boolean): number =>
+    onHdds(
+      (scene) => {
+        const random = new Random(1);
+        const next = (): Words =>
+          random.chance(0.25) ? ["SET", `k${random.below(30_000)}`, "v"] : ["GET", `k${random.below(30_000)}`];
+        let replies = 0;
+        const line = scene.server("n1").connect(() => {
+          replies++;
+          scene.time.after(100, () => line.sendAtOnce([next()]));
+        });
+        line.sendAtOnce(Array.from({ length: 32 }, next));
+        scene.run(1000);
+        return replies;
+      },
+      { tuning: { commits: { jointCommits } } },
+    );
+  const staged = repliesWith(false);
+  expect(staged, "the callers share their fsyncs").toBeGreaterThan((10 * 1000) / FLUSH_MS);
+  expect(repliesWith(true)).toBeGreaterThan(0.85 * staged);
+});
+
+it("a busy node changes to shares once, and back when one caller is left", { tags: "slow" }, () => {
+  onHdds((scene) => {
+    for (const { process } of scene.hosts) if (process !== null) new Processor(scene.time, process);
+    const streams = Array.from({ length: 64 }, (_, at) => new Stream(scene, "n1", msetOf(...keysOf(4, `${at}-`))));
+    expect(Object.keys(waysDuring(scene, () => scene.run(700)))).toContain("staged, slow-writes");
+    expect(Object.keys(waysDuring(scene, () => scene.run(2000)))).toEqual(["shares, busy"]);
+    expect(streams.flatMap(({ errors }) => errors)).toEqual([]);
+    for (const stream of streams.slice(1)) stream.stop();
+    scene.run(1500);
+    expect(Object.keys(waysDuring(scene, () => scene.run(200)))).toEqual(["staged, slow-writes"]);
+  });
+});
+
+it.each([
+  ["its own group", ["{b}"], { "joint, one-group": 1 }, false],
+  ["the deciding group", ["{a}"], { "shares, one-group": 1 }, false],
+  ["a share", ["{a}", "{b}"], { "shares, large": 1, "staged, declined": 1 }, true],
+])("an overwrite of values that are only on disk, in %s", (_, tags, expected, isRead) => {
+  onHdds(
+    (scene) => {
+      const keys = keysOf(64, "cold", tags);
+      const diskReads = (): number => scene.hosts.reduce((sum, { id }) => sum + scene.node(id).stats().diskReads, 0);
+      mset(scene, keys);
+      scene.run(500);
+      const before = diskReads();
+      expect(waysDuring(scene, () => mset(scene, keys, "new"))).toEqual(expected);
+      expect(diskReads() > before).toBe(isRead);
+      expect(scene.answerOf(scene.command("n5", "MGET", ...keys))).toBe(keys.map(() => "new").join());
+    },
+    { cacheBytes: 1024 },
+  );
+});
