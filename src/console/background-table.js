@@ -39,7 +39,6 @@ const FLOW_REASONS = {
   queue: ": clients take turns",
   backlogs: ": many busy connections",
   conflicts: ": pipelines conflict",
-  pressure: ": the processor is busy",
   overload: ": lasting overload",
   stall: ": nothing completes",
 };

@@ -51,12 +51,11 @@ it("lets a few callers wait for each other only if no other connection is busy",
 const LOAD = {
   leastWriteUs: () => 500,
   hasAwaitedSpace: () => false,
-  hasPressure: () => false,
   commitsJointly: () => false,
 };
 
 it("with joint commits, gives many connections rounds until they conflict", () => {
-  const load = { ...LOAD, hasPressure: () => true, commitsJointly: () => true };
+  const load = { ...LOAD, commitsJointly: () => true };
   const flow = Object.assign(new Flow({ requestMs: REQUEST_MS, load }, new Set()), { backlogs: 50 });
   flow.beginRound();
   expect(flow.crowd()).toBeNull();
@@ -64,16 +63,9 @@ it("with joint commits, gives many connections rounds until they conflict", () =
   expect(flow.crowd()).toBe("conflicts");
 });
 
-it("with several groups, makes no crowd of cluster clients, whose keys lie in the node's group", () => {
-  const load = { ...LOAD, commitsJointly: (keys: "any" | "own") => keys === "own" };
-  const flow = Object.assign(new Flow({ requestMs: REQUEST_MS, load }, new Set()), { backlogs: 50 });
-  const crowdWith = (clusterBacklogs: number): unknown => Object.assign(flow, { clusterBacklogs }).crowd();
-  expect([50, 43, 42, 0].map(crowdWith)).toEqual([null, null, "backlogs", "backlogs"]);
-});
-
-it("with intents, gives many connections rounds only on a slow disk, and only while they do not conflict and the processor has time", () => {
-  let [leastWriteUs, hasPressure] = [500, false];
-  const load = { ...LOAD, leastWriteUs: () => leastWriteUs, hasPressure: () => hasPressure };
+it("with intents, gives many connections rounds only on a slow disk, and only while they do not conflict", () => {
+  let leastWriteUs = 500;
+  const load = { ...LOAD, leastWriteUs: () => leastWriteUs };
   const flow = new Flow({ requestMs: REQUEST_MS, load }, new Set());
   const stateWith = (backlogs: number): string => {
     Object.assign(flow, { backlogs }).beginRound();
@@ -88,13 +80,6 @@ it("with intents, gives many connections rounds only on a slow disk, and only wh
   expect([7, 50].map(stateWith)).toEqual(["normal none", "crowded conflicts"]);
   for (let rounds = 0; rounds < 10_000; rounds++) flow.beginRound();
   expect(stateWith(50)).toBe("normal none");
-  hasPressure = true;
-  expect([10, 50, 10, 7].map(stateWith)).toEqual([
-    "normal none",
-    "crowded pressure",
-    "crowded pressure",
-    "normal none",
-  ]);
 });
 
 it.each([true, false])("a node that completes nothing has stalled, unless its writes wait for merge: %s", (waits) => {

@@ -91,7 +91,6 @@ export class Pipeline implements OrderOwner, WorkOwner {
   #endedUs = 0;
   #isPaused = false;
   #hasBacklog = false;
-  #hasClusterBacklog = false;
   /** The present round can leave garbage behind. */
   #addsDebt = false;
 
@@ -212,11 +211,8 @@ export class Pipeline implements OrderOwner, WorkOwner {
 
   #setBacklog(hasBacklog: boolean): void {
     const { flow } = this.#context.admission;
-    const hasClusterBacklog = hasBacklog && this.#owner.knowsCluster;
     flow.backlogs += Number(hasBacklog) - Number(this.#hasBacklog);
-    flow.clusterBacklogs += Number(hasClusterBacklog) - Number(this.#hasClusterBacklog);
     this.#hasBacklog = hasBacklog;
-    this.#hasClusterBacklog = hasClusterBacklog;
   }
 
   /** The pause after a round that adds to a debt, while background work cannot keep up (B4). */

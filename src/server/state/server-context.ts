@@ -145,9 +145,8 @@ export class ServerContext {
       soon: platform.soon,
       load: {
         leastWriteUs: () => this.service?.leastWriteUs ?? 0,
-        commitsJointly: (keys) => this.service?.commitsJointly?.(keys) ?? false,
+        commitsJointly: () => this.service?.commitsJointly?.() ?? false,
         hasAwaitedSpace: () => this.service?.hasAwaitedSpace === true,
-        hasPressure: () => this.service?.budget.signal.hasPressure === true,
       },
     });
     this.#followUsers();

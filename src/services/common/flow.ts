@@ -42,7 +42,7 @@ const CONFLICT_ROUNDS = 2048;
 const MANY_CLIENTS = 64;
 const OVERLOAD_MS = 60_000;
 
-type Crowd = "backlogs" | "conflicts" | "pressure";
+type Crowd = "backlogs" | "conflicts";
 
 export type FlowReport =
   | { readonly state: "normal"; readonly reason: "none" | "queue" }
@@ -56,20 +56,17 @@ export interface FlowOptions {
   readonly overloadMs?: number | undefined;
   /** The bound of a new process, and the size of its first round. */
   readonly first?: number;
-  /** See KeyService and LoadSignal. Only a node with connections needs them. */
+  /** See KeyService. Only a node with connections needs them. */
   readonly load?: {
     leastWriteUs(): number;
     hasAwaitedSpace(): boolean;
-    hasPressure(): boolean;
-    commitsJointly(keys: "any" | "own"): boolean;
+    commitsJointly(): boolean;
   };
 }
 
 export class Flow {
   /** Connections that have commands behind their present round. */
   backlogs = 0;
-  /** Those of them that belong to cluster clients, which send a node only the keys that it holds. */
-  clusterBacklogs = 0;
   /** Seeds of the simulator lower both, so that a few connections are a crowd, and are shed. */
   leastCrowd: number = LEAST_CROWD;
   manyClients: number = MANY_CLIENTS;
@@ -79,7 +76,6 @@ export class Flow {
   readonly #overloadUs: number;
   #mostRound: number;
   #window: number = USUAL_BOUND;
-  #wasCrowded = false;
   #conflictRounds = 0;
   /** The latest period in which many clients have waited or flooded, without a pause as long as a request's timeout. */
   readonly #overload = { fromUs: 0, toUs: -Infinity };
@@ -110,19 +106,15 @@ export class Flow {
   crowd(): Crowd | null {
     if (this.backlogs < this.leastCrowd || this.#load === undefined) return null;
     // A joint commit costs less than its single commands, unless it loses.
-    const keys = this.backlogs - this.clusterBacklogs < this.leastCrowd ? "own" : "any";
-    if (this.#load.commitsJointly(keys)) return this.#conflictRounds > 0 ? "conflicts" : null;
-    if (this.backlogs * ROUND_WRITE_US >= this.#load.leastWriteUs()) return "backlogs";
-    if (this.#conflictRounds > 0) return "conflicts";
-    // A crowd ends later than it begins: the rest of its backlogs would become transactions, whose cost brings it back.
-    return this.#load.hasPressure() && (this.#wasCrowded || this.backlogs > 2 * this.leastCrowd) ? "pressure" : null;
+    if (!this.#load.commitsJointly() && this.backlogs * ROUND_WRITE_US >= this.#load.leastWriteUs()) return "backlogs";
+    return this.#conflictRounds > 0 ? "conflicts" : null;
   }
 
   /** Called when a connection with a backlog begins a round. Returns its size. */
   beginRound(): number {
-    this.#wasCrowded = this.crowd() !== null;
+    const isCrowded = this.crowd() !== null;
     if (this.#conflictRounds > 0) this.#conflictRounds--;
-    if (this.#wasCrowded) return (this.#mostRound = Math.min(this.#mostRound, CROWDED_ROUND));
+    if (isCrowded) return (this.#mostRound = Math.min(this.#mostRound, CROWDED_ROUND));
     return Math.min(this.#mostRound, Math.ceil(this.#window / this.backlogs));
   }
 
