@@ -88,8 +88,8 @@ export const MAX_LARGE_CLAIMS = 256;
 export const QUICK_AGAIN_SHARE = 3 / 4;
 
 export const BUSY = {
-  /** A commit passes about four turns. If each waits this long, they cost more than a second fsync. */
-  waitUs: 3000,
+  /** A commit passes about four turns. If each waits this long, they cost as much as a second fsync. */
+  waitUs: 2000,
   /** For a node that is busy already. */
   lastingWaitUs: 1500,
   sampleTicks: 100,

@@ -65,9 +65,9 @@ it("single stalls make no node busy, and keep none busy", () => {
 
 it("waits between the two limits change nothing", () => {
   const scene = new Scene();
-  expect(scene.run(20_000, 20, () => 2500)).not.toContain(true);
+  expect(scene.run(20_000, 20, () => 1750)).not.toContain(true);
   scene.run(500, 20, PRESSED);
-  expect(scene.run(20_000, 20, () => 2500)).not.toContain(false);
+  expect(scene.run(20_000, 20, () => 1750)).not.toContain(false);
 });
 
 it("a load that causes pressure only with intents tries them ever more rarely", () => {

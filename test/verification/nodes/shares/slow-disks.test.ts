@@ -93,12 +93,17 @@ it("with CPU time to spare, GET and SET on a shared connection keep the rate of 
 it("a busy node changes to shares once, and back when one caller is left", { tags: "slow" }, () => {
   onHdds((scene) => {
     for (const { process } of scene.hosts) if (process !== null) new Processor(scene.time, process);
-    const streams = Array.from({ length: 24 }, (_, at) => new Stream(scene, "n1", msetOf(...keysOf(16, `${at}-`))));
-    expect(Object.keys(waysDuring(scene, () => scene.run(700)))).toContain("staged, slow-writes");
-    expect(Object.keys(waysDuring(scene, () => scene.run(2000)))).toEqual(["shares, busy"]);
+    const streams = scene.hosts.flatMap(({ id }) =>
+      Array.from(
+        { length: 8 },
+        (_, at) => new Stream(scene, id, (count) => msetOf(...keysOf(6, `${id} ${at} ${count} `))(count)),
+      ),
+    );
+    expect(Object.keys(waysDuring(scene, () => scene.run(1000)))).toContain("staged, slow-writes");
+    expect(Object.keys(waysDuring(scene, () => scene.run(1500)))).toEqual(["shares, busy"]);
     expect(streams.flatMap(({ errors }) => errors)).toEqual([]);
     for (const stream of streams.slice(1)) stream.stop();
-    scene.run(1500);
+    scene.run(1200);
     expect(Object.keys(waysDuring(scene, () => scene.run(200)))).toEqual(["staged, slow-writes"]);
   });
 });
