@@ -182,9 +182,11 @@ const changedLookOfGuest = scenario("absent,absent", (scene) => {
 /** The intent at b is placed on a newer stamp than the roster names. */
 const rebased = scenario("no reply", (scene) => {
   scene.set("n2", B, "old");
+  scene.node("n2").write(B, { kind: "delete" }, IGNORE_REPLIES, 0);
+  scene.run(20);
   scene.isHeld = (key, { kind }) => key === A && kind !== "stage";
   const next = { kind: "string", value: Buffer.from("new"), expiryMs: 0 } as const;
-  scene.begin([A, C, userKey("d")], [{ key: B, base: UNWRITTEN, next, isBlind: true }]);
+  scene.begin([A, C, userKey("d")], [{ key: B, base: UNWRITTEN, next, needsOnlyAbsence: true }]);
   scene.until("the decision is held", () => scene.held.length > 0);
   const values = scene.valuesAt("n2");
   return scene.outcomes.length === 0 || values === "new,new" ? "no reply" : `a reply and ${values}`;
