@@ -40,7 +40,7 @@ export const DEFAULT_COMMITS: CommitOptions = {
   jointCommits: true,
   slowFlushUs: 5000,
   sharedKeys: 64,
-  busy: { samples: 3, leastKeys: 8, calmSamples: 40 },
+  busy: { samples: 3, leastKeys: 8, calmSamples: 160 },
   checkedKeys: 3,
   recordBytes: 16 << 10,
   largeKeys: 2048,
@@ -100,7 +100,6 @@ export const BUSY = {
   mostHeavyKeys: 32,
   /** After a relapse, the node has to be calm for so many times as long. */
   relapseFactor: 4,
-  mostCalmSamples: 640,
 } as const;
 
 // ---- commits

@@ -76,8 +76,8 @@ export class Conditions {
 
   /** If the same load has brought the pressure back at once, the next trial comes later. */
   #becomeBusy(tick: number): void {
-    const longer = Math.min(BUSY.relapseFactor * this.#neededSamples, BUSY.mostCalmSamples);
-    this.#neededSamples = tick < this.#relapseUntilTick ? longer : this.#host.options.busy.calmSamples;
+    const { calmSamples } = this.#host.options.busy;
+    this.#neededSamples = tick < this.#relapseUntilTick ? BUSY.relapseFactor * calmSamples : calmSamples;
     this.#isBusy = true;
   }
 }

@@ -51,7 +51,7 @@ it("a disk near the limit keeps its verdict", () => {
 it("a node is busy within half a second of pressure, and until some seconds after it", () => {
   const scene = new Scene();
   expect(scene.run(500, 20, PRESSED).at(-1)).toBe(true);
-  expect(scene.run(3000, 20, CALM)).not.toContain(false);
+  expect(scene.run(15_000, 20, CALM)).not.toContain(false);
   expect(scene.run(2000, 20, CALM).at(-1)).toBe(false);
 });
 
@@ -60,7 +60,7 @@ it("single stalls make no node busy, and keep none busy", () => {
   const stalls = (_isBusy: boolean, at: number): number => (at % 25 < 5 ? 50_000 : 0);
   expect(scene.run(10_000, 20, stalls)).not.toContain(true);
   scene.run(500, 20, PRESSED);
-  expect(scene.run(6000, 20, stalls).at(-1)).toBe(false);
+  expect(scene.run(18_000, 20, stalls).at(-1)).toBe(false);
 });
 
 it("waits between the two limits change nothing", () => {
@@ -70,7 +70,7 @@ it("waits between the two limits change nothing", () => {
   expect(scene.run(20_000, 20, () => 1750)).not.toContain(false);
 });
 
-it("a load that causes pressure only with intents tries them ever more rarely", () => {
+it("a load that causes pressure only with intents tries them once a minute", () => {
   const scene = new Scene();
   const verdicts = scene.run(300_000, 20, (isBusy) => (isBusy ? 0 : 5000));
   expect(changesIn(verdicts.slice(verdicts.length / 5))).toBeLessThanOrEqual(2 * 4);
