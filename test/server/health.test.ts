@@ -10,7 +10,7 @@ import { ask, startHttpNode } from "./http/http-harness.ts";
 import { startNodes } from "./three-nodes.ts";
 import { Vitals } from "../../src/services/monitoring/vitals.ts";
 import { realPlatform } from "../../src/services/common/platform.ts";
-import { secondsToFullOf } from "../../src/replica/stats/space-outlook.ts";
+import { secondsToFullOf, spaceLevelOf } from "../../src/replica/stats/space-outlook.ts";
 import { MemoryStore } from "../../src/sim/store/memory-store.ts";
 import { all, around } from "../verification/swarm/mutants/replaced.ts";
 
@@ -53,6 +53,15 @@ it("reports a node as full while it refuses writes, although its engine still ho
   expect(await problems()).toMatchObject([{ severity: "critical", text: "n1 is full and refuses writes." }]);
   isShort = false;
   await until("the problem ends", async () => (await problems()).length === 0);
+});
+
+it.each([
+  ["hard", 2000, "full"],
+  ["hard", 60_000, "hard"],
+  ["soft", 2000, "soft"],
+])("reports the level %s of an engine, %i ms after the last refusal, as %s", (level, tick, reported) => {
+  const figures = { context: { tick, space: { shortage: null, fullTick: 0 } }, store: { space: { level } } };
+  expect(spaceLevelOf(figures as Parameters<typeof spaceLevelOf>[0])).toBe(reported);
 });
 
 it.each([

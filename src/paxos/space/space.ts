@@ -18,6 +18,7 @@ export class Space {
   readonly ignoredPrepares = new IgnoredPrepares();
   #state: SpaceState;
   #proposedBytes = 0;
+  #fullTick = -Infinity;
   #awaitedTick = -Infinity;
   #entriesNotStored = 0;
   #notStoredTick = -Infinity;
@@ -28,6 +29,7 @@ export class Space {
 
   onReport(report: SpaceReport): void {
     this.#state = nextSpace(this.#state, report);
+    if (report.from === "store" && this.#state.own === "full") this.#fullTick = report.tick;
   }
 
   /** What the peers have to know of this replica. */
@@ -167,6 +169,11 @@ export class Space {
   }
 
   // What a lack of space has caused.
+
+  /** When this replica last refused writes because of its own disk. */
+  get fullTick(): number {
+    return this.#fullTick;
+  }
 
   /** When a write last waited for free space. */
   get awaitedTick(): number {

@@ -25,7 +25,7 @@ import { keysThatFit, type MemoryState } from "../../storage/memory-limit.ts";
 export interface Sources {
   /** spare: the node is in no group. */
   readonly state: "spare" | "loading" | "waiting" | "serving" | "failed" | "closed";
-  readonly context: PeerContext & Pick<Context, "level" | "replicas" | "space">;
+  readonly context: PeerContext & Pick<Context, "level" | "replicas" | "space" | "tick">;
   readonly time: Pick<ClusterTime, "deviationMs">;
   readonly identity: Identity;
   readonly sessions: Pick<PeerSessions, "waitingFor" | "unfenced"> & ViewedSessions;

@@ -97,7 +97,7 @@ export interface NodeCondition {
     readonly allocatedBytes: number;
     readonly limitBytes: number;
     readonly level: string;
-    /** Null: the store is full, is not filling up, or is too empty to tell. */
+    /** Null: the store lacks space already, is not filling up, or is too empty to tell. */
     readonly secondsToFull: number | null;
   };
   readonly clockAheadMs: number;

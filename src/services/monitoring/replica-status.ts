@@ -114,6 +114,7 @@ function statusOfData(service: ReplicaService, map: ClusterMapService, stats: Gr
 function spaceOf(stats: GroupStats["stats"]): NodeCondition["space"] {
   const isFilling =
     stats.spaceLevel !== "full" &&
+    stats.spaceLevel !== "hard" &&
     stats.liveBytes >= TELLING_SHARE * stats.bytesTotal &&
     Number.isFinite(stats.secondsToFull);
   return {
