@@ -18,7 +18,6 @@ const FORGET = "!";
 export interface MessagesReport {
   readonly violations: readonly string[];
   readonly counts: Readonly<Record<string, number>>;
-  readonly traceHash: string;
 }
 
 class MessagesRun {
@@ -182,5 +181,5 @@ export async function runMessages(seed: number, ...patches: (() => () => void)[]
   } finally {
     remove();
   }
-  return { violations: chat.violations, counts: chat.counts, traceHash: site.cluster.trace.hash() };
+  return { violations: chat.violations, counts: chat.counts };
 }
