@@ -32,8 +32,11 @@ async function measure(db, prefix) {
   return { ms, cpuMs: (user + system) / 1000 };
 }
 
-/** `checkout`: the built folder whose library is measured. The first run only warms the nodes up. */
-export async function* deletions(home, count, { checkout, runs }) {
+/**
+ * `checkout`: the built folder whose library is measured. The first run only warms the nodes up. Each call has a new cluster,
+ * because the collection of earlier tombstones would count too.
+ */
+export async function deletionCost(home, count, through, { checkout, runs }) {
   const { connect, openNode } = await import(pathToFileURL(resolve(checkout, "dist/index.js")).href);
   const ports = await freePorts(count);
   const nodes = Object.fromEntries(ports.map((port, at) => [`n${at + 1}`, `127.0.0.1:${port}`]));
@@ -50,11 +53,9 @@ export async function* deletions(home, count, { checkout, runs }) {
   await Promise.all(all.map((node) => node.settled));
   const client = await connect({ cluster: "bench", nodes: Object.values(nodes) });
   try {
-    for (const [through, db] of Object.entries({ node: all[0], client })) {
-      const rows = [];
-      while (rows.length <= runs) rows.push(await measure(db, `${through}/${rows.length}/`));
-      yield { nodes: count, through, ...medianRow(rows.slice(1)) };
-    }
+    const rows = [];
+    while (rows.length <= runs) rows.push(await measure(through === "node" ? all[0] : client, `${rows.length}/`));
+    return { nodes: count, through, ...medianRow(rows.slice(1)) };
   } finally {
     await client.close();
     await Promise.all(all.map((node) => node.close()));

@@ -12,7 +12,7 @@ import { measureLoad } from "../lib/load-job.mjs";
 import { readBenchOptions } from "../lib/options.mjs";
 import { anyOf } from "../lib/requests.mjs";
 import { medianRow, printResult } from "../lib/table.mjs";
-import { deletions } from "./deletion.mjs";
+import { deletionCost } from "./deletion.mjs";
 import { idleWatches } from "./idle-watches.mjs";
 
 const SIZE = 2 ** 30;
@@ -74,7 +74,8 @@ async function watches(home, { watches: count, runs }) {
 
 async function deletion(home, given) {
   const rows = [];
-  for (const nodes of [3, 6]) for await (const row of deletions(home, nodes, given)) rows.push(row);
+  for (const nodes of [3, 6])
+    for (const through of ["node", "client"]) rows.push(await deletionCost(home, nodes, through, given));
   return rows;
 }
 
