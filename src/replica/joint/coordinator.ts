@@ -70,7 +70,7 @@ export interface Round {
   lateTick: number;
 }
 
-export type Start = Round | { readonly waitsFor: Key; readonly isExpected?: true } | null;
+export type Start = Round | { readonly waitsFor: Key } | null;
 
 /** "unanimous": the commit needs no register, and a share needs none to be placed. */
 export type Count = "unanimous" | Ruling | null;
@@ -127,7 +127,7 @@ export class JointCoordinator {
       return this.answer(proposal, { status: "lost", keys: [taken.key] });
     if (taken !== undefined) return this.wait(proposal, taken.key);
     const wanted = host.context.tick < proposal.untilTick ? expected.keyInTheWay(request) : null;
-    if (wanted !== null) return { waitsFor: wanted, isExpected: true };
+    if (wanted !== null) return { waitsFor: wanted };
     const views = loader.of(request.branches, "whole");
     const hindered = views.find((view) => this.hindranceOf(view) !== null);
     if (hindered !== undefined)

@@ -43,8 +43,6 @@ const MAX_QUEUED = 1024;
 const MOST_BYTES_IN_RESERVE = 64 << 10;
 /** A wait that no message ends is examined again after this time. */
 const LOOK_TICKS = 2;
-/** A wait for another commit ends with a message. So it is examined only after this part of a retry timeout, for its time limit. */
-const LOOK_SHARE = 1 / 2;
 
 /** A commit that waits for its hold: a request of this node, or the commit of a peer. */
 interface Queued {
@@ -54,8 +52,6 @@ interface Queued {
   waitsFor: Key | null;
   /** The holder of that key when the wait began. Another holder may be older, so the commit has to be judged again (J8). */
   behind: Grip | null;
-  /** It waits for a commit that has not begun to hold the key. */
-  isBehindExpected: boolean;
 }
 
 /** A commit whose keys are held here: it is in the stage "held" or "decided". */
@@ -133,18 +129,9 @@ export class JointCommits {
 
   /** When `endTurn` has to be called at the latest; 0 if only an input can give it work. */
   get wakeTick(): number {
-    const lookTick = this.#queue.length > 0 ? this.#host.context.tick + this.#lookTicks() : Infinity;
+    const lookTick = this.#queue.length > 0 ? this.#host.context.tick + LOOK_TICKS : Infinity;
     const tick = Math.min(lookTick, this.#dueTick, this.#settleTick);
     return tick === Infinity ? 0 : Math.max(1, tick);
-  }
-
-  #lookTicks(): number {
-    const awaitsMessages = this.#queue.every((queued) => queued.isBehindExpected || this.#isBlocked(queued));
-    return Math.max(LOOK_TICKS, awaitsMessages ? Math.floor(this.#host.context.retryTimeoutTicks * LOOK_SHARE) : 0);
-  }
-
-  #isBlocked({ waitsFor, behind }: Queued): boolean {
-    return waitsFor !== null && behind !== null && this.#held.get(waitsFor)?.grips === behind;
   }
 
   request(request: JointRequest): void {
@@ -152,11 +139,13 @@ export class JointCommits {
   }
 
   #enqueueOwn(item: Proposal): void {
-    this.#enqueue(item, item.request.writer.sinceMs, this.#host.context.self);
-  }
-
-  #enqueue(item: Queued["item"], sinceMs: number, coordinator: ReplicaId): void {
-    this.#queue.push({ item, sinceMs, coordinator, waitsFor: null, behind: null, isBehindExpected: false });
+    this.#queue.push({
+      item,
+      sinceMs: item.request.writer.sinceMs,
+      coordinator: this.#host.context.self,
+      waitsFor: null,
+      behind: null,
+    });
   }
 
   receive(from: ReplicaId, message: JointMessage): void {
@@ -229,7 +218,7 @@ export class JointCommits {
     this.ledger.see(commit.id);
     this.#planSettling();
     if (this.#queue.length >= MAX_QUEUED) this.#refuse(commit, "unfit");
-    else this.#enqueue(commit, commit.sinceMs, from);
+    else this.#queue.push({ item: commit, sinceMs: commit.sinceMs, coordinator: from, waitsFor: null, behind: null });
   }
 
   #refuse(commit: Commit, vote: Refusal): void {
@@ -371,8 +360,8 @@ export class JointCommits {
 
   /** Otherwise the commit is held, or has got its answer. */
   #mustWait(queued: Queued): boolean {
-    const { item, waitsFor } = queued;
-    const isBlocked = waitsFor !== null && this.#isBlocked(queued);
+    const { item, waitsFor, behind } = queued;
+    const isBlocked = waitsFor !== null && behind !== null && this.#held.get(waitsFor)?.grips === behind;
     if ("id" in item) {
       if (isBlocked && this.ledger.mayAdd(item.id)) return true;
       queued.waitsFor = this.#admit(item);
@@ -380,7 +369,6 @@ export class JointCommits {
       if (item.turn > this.#host.context.turn) return true;
       const start = isBlocked ? this.#coordinator.wait(item, waitsFor) : this.#coordinator.start(item);
       queued.waitsFor = start !== null && "waitsFor" in start ? start.waitsFor : null;
-      queued.isBehindExpected = start !== null && "isExpected" in start;
       const beginsToWait = waitsFor === null && queued.waitsFor !== null;
       const hasGivenUp = waitsFor !== null && start === null;
       if (start !== null && "commit" in start) this.#begin(start);
