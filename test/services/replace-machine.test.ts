@@ -55,6 +55,7 @@ function parts(modes: Readonly<Record<string, string>>, map: ClusterMap = MAP): 
 describe("the order to replace a machine", () => {
   it("is given when all others vote, whatever the old machine does", async () => {
     const { parts: all, orders } = parts({ n1: "voter", n2: "voter" });
+    expect(await replaceMachine(all, "n3", "n2")).toMatch(/^n2 is a member already/);
     expect(await replaceMachine(all, "n3", "n4")).toBe(null);
     expect(orders).toEqual(["n3 by n4"]);
   });
