@@ -33,9 +33,8 @@ export function abortedBy(...signals: readonly (AbortSignal | undefined)[]): Abo
   for (const signal of signals) {
     if (signal === undefined || result.signal.aborted) continue;
     const abort = (): void => result.abort(signal.reason);
-    signal.addEventListener("abort", abort);
-    result.signal.addEventListener("abort", () => signal.removeEventListener("abort", abort));
     if (signal.aborted) abort();
+    else result.signal.addEventListener("abort", onAbort(signal, abort));
   }
   return result;
 }

@@ -8,10 +8,10 @@ import type { PrefixWatches } from "./prefix-watches.ts";
 import type { ListProblem } from "../../executor/lists/list-loads.ts";
 import { PrefixWatch, type PrefixWatchHost } from "../../services/keys/prefix-watch.ts";
 import type { KeyVersion } from "../../services/keys/ranges.ts";
-import { problemError, shownName } from "../errors.ts";
+import { isWaitLimit, problemError, shownName } from "../errors.ts";
 import { traced } from "./caller.ts";
 import type { SharedWaits } from "./shared-waits.ts";
-import { abortedBy } from "./signals.ts";
+import { abortedBy, unlessAborted } from "./signals.ts";
 
 export interface WatchOptions {
   /** Only keys that begin with these bytes. Default: all keys. */
@@ -158,31 +158,23 @@ export function watchKey(
 
 /** The present state, or with a version the next one. */
 function nextOf(host: WatchHost, key: Key, version: number | null, signal: AbortSignal): Promise<Found> {
-  return version === null ? host.read(key) : host.waits.wait(key, version, signal);
+  return version === null ? unlessAborted(signal, () => host.read(key)) : host.waits.wait(key, version, signal);
 }
 
-/** After a refusal it reads the key until that succeeds. If waits are BUSY although reads are not, their limit is reached. */
+/** Repeats the request after each retryable error. At the limit of waits it rejects, because only the program can end some. */
 async function nextDespiteOutages(
   host: WatchHost,
   key: Key,
   version: number | null,
   signal: AbortSignal,
 ): Promise<Found> {
-  let reads = version === null;
-  let wasBusy = false;
   for (;;) {
     try {
-      const found = await nextOf(host, key, reads ? null : version, signal);
-      if ((found?.version ?? 0) !== version) return found;
-      reads = false;
+      return await nextOf(host, key, version, signal);
     } catch (error) {
-      if (!(error instanceof PlogError) || !error.retryable) throw error;
-      const isBusy: boolean = error.code === "BUSY" && !reads;
-      if (isBusy && wasBusy) throw error;
-      wasBusy = isBusy;
-      reads = true;
-      await pause(host, signal);
+      if (!(error instanceof PlogError) || !error.retryable || isWaitLimit(error)) throw error;
     }
+    await pause(host, signal);
     signal.throwIfAborted();
   }
 }

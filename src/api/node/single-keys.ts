@@ -17,7 +17,7 @@ import {
 import { needsString } from "../../values/evaluate.ts";
 import type { Keyspace } from "../../values/keyspace.ts";
 import { writeOutcomeOf } from "../../values/steps.ts";
-import { closedError, failureError, readError, writeError } from "../errors.ts";
+import { closedError, failureError, readError, WAIT_LIMITS, writeError } from "../errors.ts";
 import { type Expiry, valueOf } from "./arguments.ts";
 import type { ExecutorCalls } from "./calls.ts";
 import { ExpiryCalls } from "./expiry-calls.ts";
@@ -124,7 +124,7 @@ export class SingleKeys {
       life.admit();
       if (signal?.aborted === true)
         throw new PlogError("INVALID", "the wait was aborted", "not-applied", signal.reason);
-      if (waits.isFull) throw new PlogError("BUSY", "too many calls wait for changes");
+      if (waits.isFull) throw new PlogError("BUSY", WAIT_LIMITS.node);
       const ended = abortedBy(life.closed, signal);
       const outcome = await waits.changed(key, version, ended.signal);
       ended.abort(null);

@@ -12,6 +12,7 @@ import { FRAME_CLIENT, FRAME_DATA, FrameParser, type FrameReceiver } from "../..
 import type { Wire, WireSink } from "../../net/sockets.ts";
 import type { ClientLine, ClientPort, ClientRights } from "../../services/hosted-node.ts";
 import { ruleOf } from "../calls/rules.ts";
+import { WAIT_LIMITS } from "../errors.ts";
 import {
   CLIENT_PROTOCOL,
   encodeReply,
@@ -283,7 +284,7 @@ export class Session implements WireSink, FrameReceiver {
     const window = this.#windows[request.flow];
     if (request.flow !== "free" && !fits(window, request.bytes)) this.cut();
     else if (request.flow === "free" && !this.#hasRoomFor(request))
-      this.#send(id, [true, sentError(new PlogError("BUSY", "too many calls of this client wait", "not-applied"))]);
+      this.#send(id, [true, sentError(new PlogError("BUSY", WAIT_LIMITS.client, "not-applied"))]);
     else {
       window.requests++;
       window.bytes += request.bytes;

@@ -11,10 +11,8 @@ const nextOfAll = (watches: readonly Watch[]): Promise<KeyState[]> =>
   Promise.all(watches.map(async (watch) => (await watch.next()).value as KeyState));
 
 onNodeAndClient("a change costs equal watches one request, and each has its own value", async ({ sim, db, other }) => {
-  const [waits, reads] = [
-    vi.spyOn(SingleKeys.prototype, "waitForChange"),
-    vi.spyOn(ManyKeys.prototype, "readForWatch"),
-  ];
+  const waits = vi.spyOn(SingleKeys.prototype, "waitForChange");
+  const reads = vi.spyOn(ManyKeys.prototype, "readForWatch");
   onTestFinished(() => [waits, reads].forEach((spy) => spy.mockRestore()));
   await db.set("room/7", "old");
   const ofKey = Array.from({ length: 20 }, () => db.watch("room/7"));
@@ -47,30 +45,49 @@ it("gives a watch that has seen a later absence no state from before it", async 
 });
 
 onNodeAndClient("the watch of a key outlasts the loss of its majority", async ({ sim, db, other, cutAll }) => {
-  const [begun, closed] = [db.watch("warm"), db.watch("warm")];
+  const begun = db.watch("warm");
+  const closed = db.watch("warm");
   await nextOfAll([begun, closed]);
   cutAll();
   const states = Promise.all([nextOfAll([begun]), nextOfAll([db.watch("absent")])]);
-  const ending = closed.next();
+  const unbegun = db.watch("warm");
+  const endings = Promise.all([closed.next(), unbegun.next()]);
   const leader = db.election("leader").observe().next();
   await expect(leader).rejects.toMatchObject({ code: "NOQUORUM" });
   await sim.sleep(10_000);
+  const closedMs = sim.now();
   closed.close();
-  expect(await ending).toEqual({ done: true });
+  unbegun.close();
+  expect([await endings, sim.now()]).toEqual([[{ done: true }, { done: true }], closedMs]);
   sim.heal();
   await sim.sleep(5000);
   await other.set("warm", "after");
   expect((await states).flat().map(({ value }) => String(value))).toEqual(["after", "null"]);
 });
 
-onNodeAndClient("the watch of a key passes a BUSY, but not the limit of waits", async ({ sim, db }) => {
+onNodeAndClient("equal watches share their requests in an outage too", async ({ sim, db, other, cutAll }) => {
+  const watches = Array.from({ length: 100 }, () => db.watch("warm"));
+  await nextOfAll(watches);
+  const changed = nextOfAll(watches);
+  const spies = [vi.spyOn(SingleKeys.prototype, "get"), vi.spyOn(SingleKeys.prototype, "waitForChange")];
+  onTestFinished(() => spies.forEach((spy) => spy.mockRestore()));
+  cutAll();
+  await sim.sleep(15_000);
+  sim.heal();
+  await sim.sleep(5000);
+  await other.set("warm", "after");
+  expect(new Set((await changed).map(({ value }) => String(value)))).toEqual(new Set(["after"]));
+  expect(spies.reduce((sum, spy) => sum + spy.mock.calls.length, 0)).toBeLessThan(watches.length);
+});
+
+onNodeAndClient("the watch of a key outlasts overload, but not the limit of waits", async ({ sim, db }) => {
   const waits = vi.spyOn(SingleKeys.prototype, "waitForChange");
   onTestFinished(() => waits.mockRestore());
   const watch = db.watch("warm");
   await watch.next();
-  waits.mockRejectedValueOnce(new PlogError("BUSY", "overloaded"));
+  for (let count = 0; count < 3; count++) waits.mockRejectedValueOnce(new PlogError("BUSY", "overloaded"));
   const changed = watch.next();
-  await sim.sleep(1000);
+  await sim.sleep(2000);
   await db.set("warm", "new");
   expect(String((await changed).value?.value)).toBe("new");
   waits.mockRejectedValue(new PlogError("BUSY", "too many calls wait for changes"));
