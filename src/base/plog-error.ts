@@ -92,7 +92,7 @@ export class PlogError extends Error {
 
   /**
    * True if the same call can succeed later and is safe to repeat. False for UNKNOWN: a repeated increment could count
-   * twice. Read the key first, or use compareAndSet.
+   * twice, and a read cannot settle the outcome. Use a request id or compareAndSet.
    *
    * @example
    * ```js

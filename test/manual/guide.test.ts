@@ -76,9 +76,11 @@ it("its message, its watches and its copy outlast the death of all nodes", async
     const names = { db, sleep: (ms: number) => sim.sleep(ms) };
     const guide = await run<Functions>(`${code}; return { send, repeated, keepCopy };`, names);
     await Promise.all([db.set("title/old", "v"), guide.send("7", ["bob"], "first", "ann-1")]);
-    const [copy, stop] = [new Map<string, string>(), new AbortController()];
+    const copy = new Map<string, string>();
+    const stop = new AbortController();
     const copying = guide.keepCopy("title/", copy, stop.signal);
-    const [watch, follower] = [db.watch("title/new"), db.logs.follow("chat/room/7", { from: 2 })];
+    const watch = db.watch("title/new");
+    const follower = db.logs.follow("chat/room/7", { from: 2 });
     await watch.next();
     const news = Promise.all([watch.next(), follower.next()]);
     await sim.sleep(100);

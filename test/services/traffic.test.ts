@@ -57,7 +57,8 @@ it("finds the busy prefixes among many rare ones, and forgets them after a minut
 
 it("has the rates of the last minute, and the totals, of users that exist", () => {
   const { traffic, passSeconds } = newTraffic();
-  const [early, late] = [traffic.of("early"), traffic.of("late")];
+  const early = traffic.of("early");
+  const late = traffic.of("late");
   passSeconds(100, () => (early.requests += 50));
   passSeconds(100, () => (late.requests += 2));
   const load = traffic.report();

@@ -74,7 +74,7 @@ export class NodeElection {
 
   /**
    * Yields the present leader or null, and then each change. It can skip states. It rejects while the node has no majority,
-   * because the last leader may then be none any more.
+   * because it could then miss a change of the leader.
    *
    * @example
    * ```js

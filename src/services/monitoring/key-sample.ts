@@ -45,7 +45,8 @@ function startOf(key: Key): Key {
 
 /** The first three prefixes that end with "/" or ":". A key without one has the empty prefix. */
 export function prefixesOf(key: Key): Key[] {
-  const [name, database] = [clientBytes(key), databaseOf(key)];
+  const name = clientBytes(key);
+  const database = databaseOf(key);
   const ends = name
     .matchAll(PREFIX)
     .take(MOST_LEVELS)

@@ -23,7 +23,9 @@ onNodeAndClient("keys and values are Buffers with memory of their own", async ({
 
 onNodeAndClient("the spans of a transaction have its runs, and these their calls", async ({ db, other }) => {
   const channel = tracingChannel<CallTrace, string>("plogdb");
-  const [path, spans, failed] = [new AsyncLocalStorage<string>(), [] as string[], [] as string[]];
+  const path = new AsyncLocalStorage<string>();
+  const spans: string[] = [];
+  const failed: string[] = [];
   channel.start.bindStore(path, ({ operation, key, run }) => {
     const span = `${path.getStore() ?? ""}/${[operation, key, run].filter((part) => part !== undefined).join(" ")}`;
     spans.push(span);

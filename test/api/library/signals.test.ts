@@ -54,7 +54,8 @@ onNodeAndClient(
   async ({ sim, db, other }) => {
     const outcomes = new Set<string>();
     for (let delayMs = 0; delayMs < 200 && !outcomes.has("applied in run 2"); delayMs++) {
-      const [abort, key] = [new AbortController(), `key${delayMs}`];
+      const abort = new AbortController();
+      const key = `key${delayMs}`;
       let runs = 0;
       const ended = db
         .transaction(
