@@ -27,9 +27,11 @@ export class TransactionAppends {
     checkLength("entry", append.entry.length, maxValueBytes);
     const request = append.requestId === undefined ? null : requestName(key, append.requestId);
     const requests = (this.#requests ??= new Set());
+    // The commit repeats the step with its clock, so earlier appends may then forget ids. That must not change the verdict.
+    let verdict: { readonly earlier: Exclude<Appended, "conflict"> | null } | undefined;
     const { earlier, appended } = await run(key, "write", (keyspace) => {
       const log = logOf(keyspace, key);
-      const earlier = log.recall(append);
+      const { earlier } = (verdict ??= { earlier: log.recall(append) });
       return { earlier, appended: earlier ?? log.add(append, circumstancesOf(keyspace, key)) };
     });
     this.#isForgotten ||= earlier === "forgotten";
