@@ -14,15 +14,16 @@ const NEEDS_UPGRADE = `a fence needs ${releasesWith(PROTOCOL_19)} at all nodes; 
 
 export interface DeletePrefixOptions {
   /** The `fence` of a lock. Each key is deleted only while the lock is held with its token. The key of the lock itself stays. */
-  readonly fence?: Fence | undefined;
+  readonly fence?: Fence;
 }
 
 export function fenceIn(options: DeletePrefixOptions): HeldFence | null {
   checkOptions("deletePrefix", options, { fence: true });
+  if (!("fence" in options)) return null;
+  // An undefined one comes from a lock that was not taken, or not awaited. It must not remove the protection.
   const { fence } = options;
-  if (fence === undefined) return null;
-  const { type }: { type?: unknown } = isOptions(fence) ? fence : {};
-  if (type !== "fence") throw new TypeError("`fence` is that of a lock: { fence: lock.fence }");
+  if (!isOptions(fence) || fence.type !== "fence")
+    throw new TypeError("`fence` is that of a lock: { fence: lock.fence }");
   commandOfOperation(fence); // it refuses unknown fields
   if (!Number.isSafeInteger(fence.token) || fence.token < 1) throw invalid("a token is a whole number from 1");
   return { key: keyOf(fence.key), token: fence.token };

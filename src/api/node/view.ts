@@ -107,8 +107,8 @@ export class NodeView<Value> extends ViewCalls<Value, number | null> {
     checkOptions("deletePrefix", options, { fence: true });
     const { fence } = options;
     // As in a batch, a key that is text lies in the view.
-    const whole = typeof fence?.key === "string" ? { ...fence, key: this.#names.whole(fence.key) } : fence;
-    return this.#node.deletePrefix(this.#names.whole(prefix), { fence: whole });
+    const whole = typeof fence?.key === "string" ? { fence: { ...fence, key: this.#names.whole(fence.key) } } : options;
+    return this.#node.deletePrefix(this.#names.whole(prefix), whole);
   }
 
   /**

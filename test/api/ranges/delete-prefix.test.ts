@@ -47,10 +47,13 @@ onBoth((test) => {
   test("deletes nothing with a wrong fence", async (db) => {
     await put(db, ["t/a"]);
     const lock = await db.lock("lock");
-    for (const fence of [lock, null, lock.token, { ...lock.fence, token: 0 }, { ...lock.fence, extra: 1 }])
+    const view = db.view({ prefix: "t", encoding: "text" });
+    for (const fence of [lock, undefined, null, lock.token, { ...lock.fence, token: 0 }, { ...lock.fence, extra: 1 }]) {
       await expect(db.deletePrefix("t/", { fence } as never)).rejects.toThrow(/fence|token/);
+      await expect(view.deletePrefix("/", { fence } as never)).rejects.toThrow(/fence|token/);
+    }
     await expect(db.deletePrefix("t/", lock.fence as never)).rejects.toThrow("has no option");
-    expect(await countOf(db)).toBe(1);
+    expect([await countOf(db), await view.deletePrefix("/")]).toEqual([1, 1]);
   });
 
   test("says that the outcome is unknown only if it may have deleted keys", async (db) => {
