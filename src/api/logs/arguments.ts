@@ -47,7 +47,7 @@ export function checkedAppend(entry: Bytes, options: AppendOptions, maxValueByte
   };
 }
 
-/** Tells the requests of one batch or transaction apart. Each log has its own ids. */
+/** Distinguishes the requests of one batch or transaction. Each log has its own ids. */
 export function requestName(key: Key, requestId: string): string {
   return `${key.length} ${key}${requestId}`;
 }

@@ -12,7 +12,7 @@ export interface AppendOptions {
   readonly requestId?: string | undefined;
   /**
    * Any index that the log had before the first try. With it or `expectedIndex`, a repetition that comes too late
-   * rejects with UNKNOWN, and does not append again.
+   * rejects with UNKNOWN, and does not append again. That does not hold for a log that was deleted and written again.
    */
   readonly after?: number | undefined;
 }
