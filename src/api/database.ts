@@ -245,7 +245,7 @@ export class PlogDatabase extends KeyCalls<number | null> {
     const shown = shownBy(options);
     checkArray("operations", operations);
     const types = shown === "results" ? operations.map((operation) => operation?.type) : [];
-    const written = await sendBatch(this.#ask, () => this.#backend.nowMs(), operations, shown);
+    const written = await sendBatch(this.#ask, this.#backend, operations, shown);
     for (const key of written?.strings ?? []) this.#listings.prefixWatches.note(key);
     if (shown === "nothing") return written !== null;
     return written && (shown === "versions" ? written.versions : resultsOf(types, written));

@@ -125,6 +125,8 @@ export interface Backend {
   wallMs(): number;
   maxValueBytes(): number;
   transaction<Result>(body: RunBody<Result>, timeoutMs: number | undefined): Promise<Committed<Result>>;
+  /** Runs all tries of a batch with a request id. `close` gives them as much time as a transaction. Throws after `close`. */
+  tries<Result>(run: () => Promise<Result>): Promise<Result>;
   /** Until the result is called, it reports at least the changes under the prefixes of `want`. A gap follows each that it misses. */
   follow(receiver: PrefixReceiver): () => void;
   /** The same without gaps. */

@@ -6,7 +6,7 @@ import type { Proof, Unproven } from "../../values/structures/log-batch.ts";
 import { appendError } from "../errors.ts";
 import { flagOf } from "../node/arguments.ts";
 import type { NodeBatchOperation, WrittenBatch } from "../node/batch.ts";
-import type { Ask } from "./backend.ts";
+import type { Ask, Backend } from "./backend.ts";
 
 /** Each can take the time limit of a request. */
 const MOST_REPETITIONS = 3;
@@ -48,10 +48,10 @@ export function shownBy(options: BatchOptions | undefined): Shown {
 
 type Answer = WrittenBatch | Unproven | null;
 
-/** `nowMs` gives the time of the cluster. Null: a condition did not hold. */
-export async function sendBatch(
+/** Null: a condition did not hold. */
+export function sendBatch(
   ask: Ask,
-  nowMs: () => number,
+  backend: Pick<Backend, "nowMs" | "tries">,
   operations: readonly NodeBatchOperation[],
   shown: Shown,
 ): Promise<WrittenBatch | null> {
@@ -59,28 +59,31 @@ export async function sendBatch(
   const sent = isRepeatable ? operations.map(snapshotOf) : operations;
   const versions = shown === "versions";
   const results = shown === "results";
-  let proof: Proof | undefined = isRepeatable ? { sinceMs: timeBefore(nowMs) } : undefined;
+  let proof: Proof | undefined = isRepeatable ? { sinceMs: timeBefore(backend) } : undefined;
   const send = (): Promise<Answer> =>
     proof === undefined && !results ? ask("batch", sent, versions) : ask("batch", sent, versions, { results, proof });
-  for (let left = MOST_PROOFS; left > 0; left--) {
-    let answer: Answer;
-    try {
-      answer = await send();
-    } catch (error) {
-      if (!isRepeatable || !isUnknown(error)) throw error;
-      return repeat(send, error);
+  const run = async (): Promise<WrittenBatch | null> => {
+    for (let left = MOST_PROOFS; left > 0; left--) {
+      let answer: Answer;
+      try {
+        answer = await send();
+      } catch (error) {
+        if (!isRepeatable || !isUnknown(error)) throw error;
+        return repeat(send, error);
+      }
+      if (answer === null || !("epochs" in answer)) return answer;
+      // No try is in doubt, so the request begins anew.
+      proof = { sinceMs: timeBefore(backend), epochs: answer.epochs };
     }
-    if (answer === null || !("epochs" in answer)) return answer;
-    // No try is in doubt, so the request begins anew.
-    proof = { sinceMs: timeBefore(nowMs), epochs: answer.epochs };
-  }
-  throw new PlogError("BUSY", "other callers keep deleting the log; nothing was changed", "not-applied");
+    throw new PlogError("BUSY", "other callers keep deleting the log; nothing was changed", "not-applied");
+  };
+  return isRepeatable ? backend.tries(run) : run();
 }
 
 /** The own clock is no substitute, because it may be ahead. */
-function timeBefore(nowMs: () => number): number {
+function timeBefore(backend: Pick<Backend, "nowMs">): number {
   try {
-    return Math.floor(nowMs());
+    return Math.floor(backend.nowMs());
   } catch (error) {
     if (error instanceof PlogError) return 0;
     throw error;

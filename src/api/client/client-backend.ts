@@ -28,6 +28,9 @@ export class ClientBackend implements Backend {
   readonly #changes: Changes;
   readonly #transactions: Transactions;
   #onConnected = (): void => undefined;
+  /** The batches with a request id that have not ended. */
+  #trying = 0;
+  #takesTries = true;
   #hasEnded = false;
 
   constructor(machine: ClientMachine, settings: ClientSettings) {
@@ -73,13 +76,19 @@ export class ClientBackend implements Backend {
   }
 
   readonly ask: Ask = async (name, ...values) => {
-    if (this.#hasEnded || (this.closed.aborted && !WHILE_CLOSING.has(name)))
+    if (this.#hasEnded || (this.closed.aborted && !this.#takesWhileClosing(name, values)))
       throw closedError(ruleOf(name).writes(values) ? "not-applied" : undefined);
     const answer = name === "waitForChange" ? this.#waitForChange(values) : this.#dispatcher.submit(name, values);
     return (await answer) as never; // the node answers this request
   };
 
-  /** A node only tells that a large value has changed (R5). */
+  #takesWhileClosing(name: string, values: readonly unknown[]): boolean {
+    if (name !== "batch") return WHILE_CLOSING.has(name);
+    const [, , extras] = values as Parameters<Requests["batch"]>; // by the name of the request
+    return this.#takesTries && extras?.proof !== undefined;
+  }
+
+  /** A node only reports that a large value has changed (R5). */
   async #waitForChange(values: readonly unknown[]): Promise<unknown> {
     const [key, version] = values as Parameters<Requests["waitForChange"]>; // by the name of the request
     for (;;) {
@@ -97,6 +106,12 @@ export class ClientBackend implements Backend {
   transaction<Result>(body: RunBody<Result>, timeoutMs: number | undefined): Promise<Committed<Result>> {
     if (this.closed.aborted) throw closedError("not-applied");
     return this.#transactions.run(body, timeoutMs);
+  }
+
+  tries<Result>(run: () => Promise<Result>): Promise<Result> {
+    if (this.closed.aborted) throw closedError("not-applied");
+    this.#trying++;
+    return run().finally(() => this.#trying--);
   }
 
   started(): Promise<void> {
@@ -146,7 +161,12 @@ export class ClientBackend implements Backend {
     const [transactions, dispatcher] = [this.#transactions, this.#dispatcher];
     this.#closing.abort(closedError());
     dispatcher.cancelWaits(closedError());
-    await waitUntil(this.clock, this.clock.tick() + this.#nodes.requestMs, () => transactions.count === 0);
+    await waitUntil(
+      this.clock,
+      this.clock.tick() + this.#nodes.requestMs,
+      () => transactions.count + this.#trying === 0,
+    );
+    this.#takesTries = false;
     transactions.refuse(closedError("not-applied"));
     await Promise.allSettled([dispatcher.idle(), ...transactions.commits]);
     await last();

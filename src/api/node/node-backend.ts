@@ -44,7 +44,7 @@ export class NodeBackend implements Backend {
   readonly #node: ServingNode;
   readonly #facts: CallerFacts;
   readonly #answer: Ask;
-  /** Those of running transactions, which go on for a while after `close`. */
+  /** Those of running transactions, which continue for a while after `close`. */
   readonly #transactionCalls: TransactionCalls;
 
   /** `waitForChange` rejects with TOO_LARGE in place of a value above `mostWaitBytes`. */
@@ -66,7 +66,7 @@ export class NodeBackend implements Backend {
       reserved: callsOf("reservations"),
       listings: open.rangeLists,
     };
-    this.#answer = askOf(answersOf(node, life, callsOf("calls"), mostWaitBytes));
+    this.#answer = askOf(answersOf(node, life, callsOf("calls"), this.#transactionCalls.first, mostWaitBytes));
   }
 
   readonly ask: Ask = (name, ...values) => {
@@ -115,6 +115,10 @@ export class NodeBackend implements Backend {
       if (noteDuration?.isSlow(durationUs) === true)
         noteDuration.note({ ...this.#facts, name: "transaction", keys: keys(), durationUs });
     });
+  }
+
+  tries<Result>(run: () => Promise<Result>): Promise<Result> {
+    return this.life.runTransaction(run);
   }
 
   get failed(): Promise<PlogError> {
@@ -170,7 +174,14 @@ export class NodeBackend implements Backend {
   }
 }
 
-function answersOf(node: ServingNode, life: Lifetime, calls: ExecutorCalls, mostWaitBytes: number): Answers {
+/** `lateCalls` are taken for a while after `close`. */
+function answersOf(
+  node: ServingNode,
+  life: Lifetime,
+  calls: ExecutorCalls,
+  lateCalls: ExecutorCalls,
+  mostWaitBytes: number,
+): Answers {
   const single = new SingleKeys(node, life, calls);
   const many = new ManyKeys(node, calls, life.gate);
   return {
@@ -211,7 +222,8 @@ function answersOf(node: ServingNode, life: Lifetime, calls: ExecutorCalls, most
       };
       return (await single.write(key, operation)).status === "ok";
     },
-    batch: (operations, versions, extras) => writeBatch(calls, operations, { versions, extras }),
+    batch: (operations, versions, extras) =>
+      writeBatch(extras?.proof === undefined ? calls : lateCalls, operations, { versions, extras }),
     waitForChange: (key, version, signal) =>
       single.waitForChange(key, versionOf(version), signalOf(signal), mostWaitBytes),
     keys: (prefix, cursor) => many.keys(prefix, cursor),

@@ -253,6 +253,33 @@ describe.each(["node", "client"] as const)("a %s", (kind) => {
     await expect(db.batch([{ type: "check", key: "k", version: 0 }, append("a")])).rejects.toMatchObject(UNKNOWN);
   });
 
+  for (const [name, prepare] of Object.entries({
+    "needs an epoch": (db: PlogDatabase) => db.logs.append("room", "old").then(() => db.delete("room")),
+    "is repeated": () => loseNext("dropped"),
+  }))
+    test(`completes a batch that ${name} before it closes, and takes no new one`, async (db, sim) => {
+      await prepare(db);
+      const sent = db.batch([append("a"), COUNT], RESULTS);
+      const closed = db.close();
+      await expect(db.batch([append("b"), COUNT])).rejects.toMatchObject({ code: "FAILED", outcome: "not-applied" });
+      await closed;
+      expect([await sent, await entriesOf(sim.nodes[1] as PlogDatabase)]).toEqual([[1, 1n], ["a"]]);
+    });
+
+  test("commits each append of a transaction, although an earlier one lets the log forget ids", async (db) => {
+    await db.batch([append("old")]);
+    await db.logs.checkpoint("room", 1, "state");
+    const { add } = Log.prototype;
+    // Only the commit has a clock. There, the trimmed id is old enough.
+    const later = vi.spyOn(Log.prototype, "add").mockImplementation(function (this: Log, entry, run) {
+      return add.call(this, entry, { ...run, nowMs: run.nowMs && run.nowMs + 3_600_000 });
+    });
+    onTestFinished(() => later.mockRestore());
+    const send = (tx: NodeTransaction) =>
+      Promise.all(["a", "b"].map((id) => tx.logs.append("room", id, { requestId: id, after: 0 })));
+    expect([await db.transaction(send), (await db.logs.info("room"))?.last]).toEqual([[2, 3], 3]);
+  });
+
   test("wakes the followers of a log, and runs transactions on a log in pages again", async (db, sim) => {
     const events = (sim.nodes[2] as PlogDatabase).logs.follow("room");
     const first = events.next();
