@@ -60,8 +60,10 @@ export function sendBatch(
   const versions = shown === "versions";
   const results = shown === "results";
   let proof: Proof | undefined = isRepeatable ? { sinceMs: timeBefore(backend) } : undefined;
+  // By the further argument, a client knows which batches a node of 0.10.0 cannot take.
+  const hasExtras = results || operations.some(isAppend);
   const send = (): Promise<Answer> =>
-    proof === undefined && !results ? ask("batch", sent, versions) : ask("batch", sent, versions, { results, proof });
+    hasExtras ? ask("batch", sent, versions, { results, proof }) : ask("batch", sent, versions);
   const run = async (): Promise<WrittenBatch | null> => {
     for (let left = MOST_PROOFS; left > 0; left--) {
       let answer: Answer;
@@ -111,8 +113,12 @@ function isUnknown(error: unknown): error is PlogError {
   return error instanceof PlogError && error.outcome === "unknown";
 }
 
+function isAppend(operation: NodeBatchOperation): operation is Extract<NodeBatchOperation, { type: "logs.append" }> {
+  return isOptions(operation) && operation.type === "logs.append";
+}
+
 function hasRequestId(operation: NodeBatchOperation): boolean {
-  return isOptions(operation) && operation.type === "logs.append" && operation.requestId !== undefined;
+  return isAppend(operation) && operation.requestId !== undefined;
 }
 
 /** The caller may change its objects and buffers before a repetition. A wrong operation stays wrong, and its node says why. */

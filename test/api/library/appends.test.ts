@@ -357,6 +357,7 @@ it("names the upgrade that a node of 0.10.0 needs", () =>
     const db = await sim.connect();
     const refusal = { ...INVALID, message: expect.stringContaining("upgrade all nodes") };
     await expect(db.batch([append("a")])).rejects.toMatchObject(refusal);
+    await expect(db.batch([{ type: "logs.append", key: "room", value: "a" }])).rejects.toMatchObject(refusal);
     spies[1]?.mockRestore();
     await expect(db.transaction((tx) => tx.logs.append("room", "a"))).rejects.toMatchObject(refusal);
   }));
