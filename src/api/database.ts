@@ -148,7 +148,7 @@ export class PlogDatabase extends KeyCalls<number | null> {
   deletePrefix(prefix: Bytes, options: DeletePrefixOptions): Promise<number | null>;
   async deletePrefix(prefix: Bytes, options: DeletePrefixOptions = {}): Promise<number | null> {
     if (prefixOf(prefix) === "") throw invalid("deletePrefix needs a prefix, because an empty one means all keys");
-    return deleteAll(this.#listings.pages(prefixOf(prefix)), this.#ask, fenceIn(options));
+    return deleteAll(this.#listings.pages(prefixOf(prefix)), this.#ask, this.#backend, fenceIn(options));
   }
 
   /**

@@ -124,6 +124,8 @@ export interface Backend {
   /** The same, or a guess. */
   wallMs(): number;
   maxValueBytes(): number;
+  /** Parts whose requests each go to a node that holds all their keys, as far as the backend can choose one. */
+  splitByNodes(keys: readonly Key[]): readonly (readonly Key[])[];
   transaction<Result>(body: RunBody<Result>, timeoutMs: number | undefined): Promise<Committed<Result>>;
   /** Runs all tries of a batch with a request id. `close` gives them as much time as a transaction. Throws after `close`. */
   tries<Result>(run: () => Promise<Result>): Promise<Result>;

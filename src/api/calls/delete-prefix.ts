@@ -1,4 +1,4 @@
-/** The caller's side of `deletePrefix`: it lists page by page, and a node deletes each page. So it outlives the node that a client uses. */
+/** The caller's side of `deletePrefix`: it lists some pages, and nodes delete their keys. So it outlives the node that a client uses. */
 import type { Key } from "../../base/key.ts";
 import { PROTOCOL_19, releasesWith } from "../../base/levels.ts";
 import { PlogError } from "../../base/plog-error.ts";
@@ -8,9 +8,11 @@ import { checkOptions, invalid, keyOf } from "../node/arguments.ts";
 import { commandOfOperation, type Fence } from "../node/batch.ts";
 import type { Pages } from "../node/keys.ts";
 import { allWrites, type HeldFence } from "../node/ranges/deletions.ts";
-import type { Ask } from "./backend.ts";
+import type { Ask, Backend } from "./backend.ts";
 
 const NEEDS_UPGRADE = `a fence needs ${releasesWith(PROTOCOL_19)} at all nodes; upgrade them`;
+/** A node begins each request with a small batch, so a step takes pages until it has this many keys, or names of this size. */
+const STEP = { keys: 4000, bytes: 256 << 10 } as const;
 
 export interface DeletePrefixOptions {
   /** The `fence` of a lock. Each key is deleted only while the lock is held with its token. The key of the lock itself stays. */
@@ -29,11 +31,30 @@ export function fenceIn(options: DeletePrefixOptions): HeldFence | null {
   return { key: keyOf(fence.key), token: fence.token };
 }
 
+/** The keys of the pages, a few thousand at a time. Only the last step can be empty. */
+async function* stepsOf(pages: Pages): AsyncGenerator<readonly Key[]> {
+  for (let cursor = 0; cursor !== RANKS;) {
+    const step: Key[] = [];
+    for (let bytes = 0; cursor !== RANKS && step.length < STEP.keys && bytes < STEP.bytes;) {
+      const { keys, next } = await pages(cursor);
+      for (const key of keys) bytes += key.length;
+      step.push(...keys);
+      cursor = next;
+    }
+    yield step;
+  }
+}
+
 /** Counts the keys that existed. Null: the fence has stopped it. An error after the first deletion leaves the outcome unknown. */
-export async function deleteAll(pages: Pages, ask: Ask, fence: HeldFence | null): Promise<number | null> {
+export async function deleteAll(
+  pages: Pages,
+  ask: Ask,
+  router: Pick<Backend, "splitByNodes">,
+  fence: HeldFence | null,
+): Promise<number | null> {
   let count = 0;
   /** False: the fence has stopped it. */
-  const deletePage = async (keys: readonly Key[]): Promise<boolean> => {
+  const deleteKeys = async (keys: readonly Key[]): Promise<boolean> => {
     try {
       const deleted = await ask("deleteKeys", keys, fence);
       count += deleted ?? 0;
@@ -47,11 +68,11 @@ export async function deleteAll(pages: Pages, ask: Ask, fence: HeldFence | null)
     return true;
   };
   try {
-    for (let cursor = 0; cursor !== RANKS;) {
-      const { keys, next } = await pages(cursor);
-      const others = keys.filter((key) => key !== fence?.key);
-      if ((others.length > 0 || fence !== null) && !(await deletePage(others))) return null;
-      cursor = next;
+    for await (const step of stepsOf(pages)) {
+      const keys = step.filter((key) => key !== fence?.key);
+      if (keys.length > 0) {
+        for (const part of router.splitByNodes(keys)) if (!(await deleteKeys(part))) return null;
+      } else if (fence !== null && !(await deleteKeys([]))) return null;
     }
     return count;
   } catch (error) {

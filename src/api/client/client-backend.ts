@@ -141,6 +141,10 @@ export class ClientBackend implements Backend {
     return this.#nodes.maxValueBytes;
   }
 
+  splitByNodes(keys: readonly Key[]): Key[][] {
+    return this.#nodes.splitByHolders(keys);
+  }
+
   follow(receiver: PrefixReceiver): () => void {
     return this.#changes.follow(receiver);
   }

@@ -132,6 +132,12 @@ export class Nodes implements ConnectionOwner {
     return others.find(({ isHealthy }) => isHealthy) ?? others[0] ?? null;
   }
 
+  /** The keys of each part have the same members. */
+  splitByHolders(keys: readonly Key[]): Key[][] {
+    const names = new Map(this.#routes.ranges.map(({ nodes }) => [nodes, nodes.join()]));
+    return [...Map.groupBy(keys, (key) => names.get(this.#holdersOf(slotOfName(key)))).values()];
+  }
+
   #holdersOf(slot: number): readonly string[] {
     const { ranges } = this.#routes;
     let [low, high] = [0, ranges.length - 1];

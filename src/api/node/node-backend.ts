@@ -147,6 +147,10 @@ export class NodeBackend implements Backend {
     return this.#node.maxValueBytes();
   }
 
+  splitByNodes(keys: readonly Key[]): (readonly Key[])[] {
+    return [keys];
+  }
+
   follow(receiver: ChangeReceiver): () => void {
     return this.#node.feed.watch(receiver);
   }

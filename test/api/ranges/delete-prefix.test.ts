@@ -1,8 +1,12 @@
 // `deletePrefix`: its fence, its batches, and its errors.
 import { expect, it, onTestFinished, vi } from "vitest";
+import type { Ask } from "../../../src/api/calls/backend.ts";
+import { deleteAll } from "../../../src/api/calls/delete-prefix.ts";
 import { ExecutorCalls } from "../../../src/api/node/calls.ts";
 import { Deletion } from "../../../src/api/node/ranges/deletions.ts";
 import { type PlogDatabase, PlogError, simulate } from "../../../src/api/simulation.ts";
+import { clientBytes, type Key, userKey } from "../../../src/base/key.ts";
+import { RANKS } from "../../../src/values/key-lists.ts";
 import { withSixNodes } from "../library/six-nodes.ts";
 import { numbered, onBoth, put } from "./both.ts";
 
@@ -85,6 +89,43 @@ it("deletes the keys of all groups with a fence, also large ones", { tags: "slow
     const { fence } = await node.lock("lock");
     expect([await node.deletePrefix("t/", { fence }), await countOf(node)]).toEqual([130, 0]);
   });
+});
+
+it("sends a client's keys in parts that have the same members", { tags: "slow" }, async () => {
+  const requests = vi.spyOn(Deletion.prototype, "run");
+  onTestFinished(() => requests.mockRestore());
+  await withSixNodes(async (sim, node) => {
+    const membersOf = new Map<string, string>();
+    await put(node, numbered("t/", 30));
+    for (const key of numbered("t/", 30)) {
+      const views = (await Promise.all(sim.nodes.map((one) => one.inspect(key)))).flat();
+      membersOf.set(key, [...new Set(views.map(({ nodeId }) => nodeId))].sort().join());
+    }
+    const db = await sim.connect();
+    const { fence } = await db.lock("lock");
+    expect([await db.deletePrefix("t/", { fence }), await countOf(db)]).toEqual([30, 0]);
+    const parts = requests.mock.calls.map(([keys]) => [...new Set(keys.map((key) => membersOf.get(clientBytes(key))))]);
+    expect(parts.length).toBeGreaterThan(1);
+    expect(parts.map(({ length }) => length)).toEqual(parts.map(() => 1));
+  });
+});
+
+it.each([
+  { prefix: "t/", sizes: [4000, 4000, 1000] },
+  { prefix: "t".repeat(200), sizes: [2000, 2000, 2000, 2000, 1000] },
+])("gathers pages up to a number of keys or a size of names: $sizes", async ({ prefix, sizes }) => {
+  const all = numbered(prefix, 9000).map((name) => userKey(name));
+  const pages = async (from: number) => ({
+    keys: all.slice(from, from + 1000),
+    next: from < 8000 ? from + 1000 : RANKS,
+  });
+  const sent: (readonly Key[])[] = [];
+  const ask = async (_: string, keys: readonly Key[]): Promise<number> => {
+    sent.push(keys);
+    return keys.length;
+  };
+  expect(await deleteAll(pages, ask as Ask, { splitByNodes: (keys) => [keys] }, null)).toBe(9000);
+  expect([sent.map(({ length }) => length), sent.flat()]).toEqual([sizes, all]);
 });
 
 it("deletes through a node that lacks the request, like one of 0.10.0, but not with a fence", async () => {

@@ -1,4 +1,4 @@
-/** A step of `deletePrefix` at its node: it deletes the keys of one page, in batches that each lie in one group. */
+/** A step of `deletePrefix` at its node: it deletes the keys of one request, in batches that each lie in one group. */
 import type { Key } from "../../../base/key.ts";
 import { PlogError, type PlogErrorCode } from "../../../base/plog-error.ts";
 import type { Keyspace } from "../../../values/keyspace.ts";
