@@ -74,8 +74,7 @@ async function watches(home, { watches: count, runs }) {
 
 async function deletion(home, given) {
   const rows = [];
-  for (const nodes of [3, 6])
-    for (const through of ["node", "client"]) rows.push(await deletionCost(home, nodes, through, given));
+  for (const nodes of given.nodes) rows.push(await deletionCost(home, Number(nodes), given));
   return rows;
 }
 
@@ -87,6 +86,7 @@ const given = readBenchOptions(
     points: [Object.keys(POINTS), namesFrom(Object.keys(POINTS))],
     keys: 1_000_000,
     watches: 10_000,
+    nodes: [["3", "6"], namesFrom(["1", "3", "6"])],
     runs: 6,
     seconds: 3,
     dir: tmpdir(),

@@ -21,7 +21,7 @@ export const SEED = Number(process.env["PLOGDB_SEED"] ?? (LONG ? Math.floor(Math
 const SHORT_FLAGS = process.env["VITEST"] !== undefined && !LONG ? [...V8_FLAGS, "--no-opt"] : [];
 const START_TIMEOUT_MS = 100_000;
 const RETRY_MS = 50;
-const CLUSTER_ID = "test";
+export const CLUSTER_ID = "test";
 
 export function tempDir(parent = tmpdir()) {
   return mkdtempSync(join(parent, "plogdb-cluster-"));

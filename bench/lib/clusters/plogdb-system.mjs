@@ -27,6 +27,7 @@ export async function startPlogdb(
     protocol: "resp",
     ca: cluster.ca,
     ports: cluster.nodes.map(({ plan }) => plan.clientPort),
+    peerPorts: cluster.nodes.map(({ plan }) => plan.peerPort),
     httpPorts: cluster.nodes.map(({ plan }) => plan.httpPort),
     /** Machine by machine, and worker by worker. */
     workerPorts: all.map(({ node }) => node.plan.clientPort),
