@@ -1,7 +1,7 @@
 // Goal: the statistics of a node keep their names, order and types, because scripts parse them. Method: INFO and
 // /metrics of a server over a real node, compared with what the first release printed.
 import { readFileSync } from "node:fs";
-import { beforeAll, expect, it } from "vitest";
+import { beforeAll, expect, it, onTestFinished } from "vitest";
 import { mergeStatistics } from "../../src/replica/stats/statistics.ts";
 import { startServer } from "../../src/server/server.ts";
 import { RespClient } from "../support/resp-client.mjs";
@@ -100,6 +100,28 @@ it("each metric has a help text of its own, which begins with its unit", () => {
   expect(names.size).toBeGreaterThan(100);
   for (const name of names) expect(helps.get(name), name).toMatch(unitOf(name));
   expect(new Set(helps.values()).size).toBe(helps.size);
+});
+
+it("INFO and /metrics count each commit by its way and reason", async () => {
+  const server = await startServer(testConfig(), silent, memoryOpener(freshDisk(1)));
+  const client = new RespClient(server.client.port);
+  onTestFinished(async () => {
+    client.close();
+    await server.close();
+  });
+  await client.ask("HSET", "hash", "a", "1");
+  await client.ask("HSET", "hash", "b", "2");
+  await client.ask("MSET", "a", "1"); // this is a SET, which needs no commit
+  const fields = JSON.stringify(await client.ask("INFO", "plogdb")).split("\\r\\n");
+  expect(fields.filter((field) => /^(way_|commits_declined)/.test(field))).toEqual([
+    "commits_declined:0",
+    "way_replace:one-key=2",
+  ]);
+  const page = await (await fetch(`http://127.0.0.1:${server.http?.port}/metrics`)).text();
+  expect(page.split("\n").filter((line) => /^plogdb_(commit_ways|node_commits_declined)/.test(line))).toEqual([
+    "plogdb_node_commits_declined_total 0",
+    'plogdb_commit_ways_total{way="replace",reason="one-key"} 2',
+  ]);
 });
 
 it("the groups of a node are merged: counts added, the worst state, the shared store once", () => {

@@ -136,6 +136,10 @@ const SESSIONS: Sessions = {
     ["DBSIZE", 0],
     ["MSET d 1 d 2", OK],
     ["GET d", bulk("2")],
+    ["EXPIRE d 100", 1],
+    ["MSET d 3", OK],
+    ["TTL d", -1],
+    ["GET d", bulk("3")],
   ],
   versions: [
     ["VGET v", { nullArray: true }],

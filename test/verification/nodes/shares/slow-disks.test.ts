@@ -127,3 +127,24 @@ it.each([
     { cacheBytes: 1024 },
   );
 });
+
+it("an overwrite of values that are only on disk ends their expiry times, and raises their versions", () => {
+  onHdds(
+    (scene) => {
+      const ask = (...words: Words): string => scene.answerOf(scene.command("n1", ...words));
+      const keys = keysOf(2, "cold", ["{b}"]);
+      const versions = (): number[] => keys.map((key) => Number(ask("VGET", key).split(",")[1]));
+      for (const key of keys) ask("SET", key, "v".repeat(2000), "EX", "2");
+      const before = versions();
+      scene.run(500);
+      const { diskReads } = scene.node("n1").stats();
+      expect(waysDuring(scene, () => mset(scene, keys, "new"))).toEqual({ "joint, one-group": 1 });
+      expect(scene.node("n1").stats().diskReads).toBe(diskReads);
+      scene.run(2000);
+      expect(keys.map((key) => ask("TTL", key))).toEqual(["-1", "-1"]);
+      expect(before).not.toContain(Number.NaN);
+      expect(versions()).toEqual(before.map((version) => version + 1));
+    },
+    { cacheBytes: 1024 },
+  );
+});
