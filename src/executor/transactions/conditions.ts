@@ -17,7 +17,7 @@ export class Conditions {
   #nextSampleTick = 0;
   /** Rises with each sample in which input has waited long, and falls with each other one. */
   #pressure = 0;
-  /** Since the pressure was at its highest. Samples are taken only while the node has commits. */
+  /** Since the pressure was at its highest. Samples are taken only while a choice asks for the verdict. */
   #calmSamples = 0;
   /** Shares relieve the node. So the end of the pressure does not prove that it could stage its commits again. */
   #neededSamples: number;
@@ -26,6 +26,7 @@ export class Conditions {
   #openKeys = 0;
   /** With fewer open keys, the load is light. */
   #heavyKeys: number;
+  /** The commits in a row that have begun under a light load. */
   #lightCommits = Infinity;
 
   constructor(host: ConditionsHost) {

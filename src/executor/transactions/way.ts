@@ -56,8 +56,8 @@ export function isJoint({ way }: Choice): boolean {
 }
 
 /**
- * An overwrite that was declined gets a load and a run. The usual cause is an old value that is only on disk (G1). Then slow
- * disks are the limit, and a further try by shares would add to their work.
+ * True if a declined overwrite takes intents after its load and run, without a second try by shares. The usual cause is an old
+ * value that is only on disk (G1). Both reasons imply slow writes, and a second try would add to the work of the disks.
  */
 export function isDeclineFinal({ reason }: Choice): boolean {
   return reason === "busy" || reason === "large";
@@ -143,7 +143,7 @@ function savedByChecks(branches: readonly Branch[], other: Checks): number {
   );
 }
 
-/** The keys that a change depends on need intents. Where writes are quick, many of them cost more than a second flush. */
+/** The keys that a change depends on need intents. Where writes are quick, many of them cost more than a second fsync. */
 function mayStage(commit: CommitFacts, primary: Change, node: NodeFacts): boolean {
   const { branches, hasGuests } = commit;
   const { checkedKeys, recordBytes, largeKeys, stagedBytes, guestLooks } = node.options;

@@ -46,10 +46,6 @@ export class ManyKeys {
     return this.refusedRead === null && this.issued < this.keys.length && this.issued - this.finished < this.#window;
   }
 
-  get isComplete(): boolean {
-    return this.issued === this.finished && !this.mayIssue;
-  }
-
   /** Bytes of the answer that stay in memory until the reply is written. */
   heldBytes(outcome: ReadOutcome): number {
     return outcome.status === "ok" && this.#keeping === "values" ? outcome.value.length : 0;
@@ -62,7 +58,6 @@ export class ManyKeys {
   }
 
   addWrite(outcome: WriteOutcome): void {
-    this.finished++;
     if (outcome.status === "ok" && typeof outcome.result === "number") this.sum += outcome.result;
   }
 
