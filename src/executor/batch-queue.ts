@@ -7,9 +7,10 @@ import type { Key } from "../base/key.ts";
 import { TransientMap } from "../base/transient-map.ts";
 import { type Batch, haveSameGroups, type Job, type KeyQueue, NO_QUEUES } from "./job.ts";
 import { MAX_BATCH_BYTES } from "./limits.ts";
-import { type CommitOptions, SHARED_ROUND } from "./tuning.ts";
+import { LENGTH_BYTES } from "./transactions/hidden-keys.ts";
+import { type CommitOptions, GATHERING, SHARED_ROUND } from "./tuning.ts";
 
-type Sizes = Pick<CommitOptions, "batchCalls" | "batchKeys">;
+type Sizes = Pick<CommitOptions, "batchCalls" | "batchKeys" | "recordBytes">;
 
 export class BatchQueue {
   readonly #queues = new TransientMap<Key, KeyQueue>();
@@ -91,6 +92,7 @@ export class BatchQueue {
 
   #mayShare(job: Job, batch: Batch): boolean {
     if (!fits(job, batch, this.#sizes)) return false;
+    if (isGathered(job)) return true;
     const [keys, bytes] = [batch.held.length + job.keys.length, batch.bytes + (job.call.bytes ?? 0)];
     const mostKeys = this.#hasSeveralGroups() ? SHARED_ROUND.keysAcrossGroups : SHARED_ROUND.keys;
     return keys <= mostKeys && bytes <= SHARED_ROUND.bytes;
@@ -173,8 +175,13 @@ export class BatchQueue {
 }
 
 /** Other calls like it would fit into its commit. */
-export function isSmall({ jointGroups, keys, isAlone }: Job): boolean {
-  return jointGroups !== null && !isAlone && keys.length <= SHARED_ROUND.keys;
+export function isSmall(job: Job): boolean {
+  return isGathered(job) || (job.jointGroups !== null && !job.isAlone && job.keys.length <= SHARED_ROUND.keys);
+}
+
+/** It has come to this host in order to share a larger commit (H7). */
+export function isGathered({ mayGather, isHot, jointGroups, isAlone }: Job): boolean {
+  return mayGather && isHot && jointGroups !== null && !isAlone;
 }
 
 /**
@@ -193,10 +200,20 @@ function take(batch: Batch, queue: KeyQueue): void {
   batch.held.push(queue);
 }
 
-function fits({ call, isAlone, keys }: Job, { jobs, held, bytes }: Batch, sizes: Sizes): boolean {
+function fits(job: Job, batch: Batch, sizes: Sizes): boolean {
+  const { call, isAlone, keys } = job;
+  const { jobs, held, bytes } = batch;
   const [first] = jobs;
   if (first === undefined) return true;
   if (isAlone || first.isAlone || call.thread !== first.call.thread) return false;
   const hasRoom = held.length + keys.length <= sizes.batchKeys && bytes + (call.bytes ?? 0) <= MAX_BATCH_BYTES;
-  return hasRoom && jobs.length < sizes.batchCalls;
+  return hasRoom && jobs.length < sizes.batchCalls && (!isGathered(job) || keepsShares(job, batch, sizes));
+}
+
+/** A commit beyond these sizes would take intents. */
+function keepsShares({ call, keys }: Job, { held, bytes }: Batch, { recordBytes }: Sizes): boolean {
+  let nameBytes = (held.length + keys.length) * LENGTH_BYTES;
+  for (const { key } of held) nameBytes += key.length;
+  for (const key of keys) nameBytes += key.length;
+  return nameBytes <= recordBytes && bytes + (call.bytes ?? 0) <= GATHERING.bytes;
 }

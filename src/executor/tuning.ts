@@ -20,6 +20,8 @@ export interface CommitOptions {
   readonly sharedKeys: number;
   /** A node is busy after so many samples with long waits and at least so many open keys, and until so many calm ones (G9). */
   readonly busy: { readonly samples: number; readonly leastKeys: number; readonly calmSamples: number };
+  /** Writes of at least so many keys go to one host, when shares have waited for the time of so many decisions (H7). */
+  readonly gathering: { readonly leastKeys: number; readonly waits: number };
   /** From this number on, the keys that were only read are checked (T18). */
   readonly checkedKeys: number;
   /** Names beyond this size go into lists, and not into the record (T20). */
@@ -41,6 +43,7 @@ export const DEFAULT_COMMITS: CommitOptions = {
   slowFlushUs: 5000,
   sharedKeys: 64,
   busy: { samples: 3, leastKeys: 8, calmSamples: 160 },
+  gathering: { leastKeys: 8, waits: 6 },
   checkedKeys: 3,
   recordBytes: 16 << 10,
   largeKeys: 2048,
@@ -118,6 +121,23 @@ export const IDLE_PRIMARY_TICKS = 200;
 export const MOST_SEEN_BYTES = 1 << 20;
 /** A larger commit takes intents, because its groups would probably decline it after it has travelled (G1). */
 export const MOST_BYTES_BY_SHARES = 1 << 20;
+
+/**
+ * Large writes gather at one host (H7). A share has waited if it takes more than `usualFactor` times as long as its decision.
+ * It counts up to `mostFactor`, so that one stall is not enough. A node then sends `firstKeys` keys, and `keysForMeeting`
+ * more for each one that meets a call of another node, up to `mostKeys`. It stops `lastingTicks` after its last such call, or
+ * for `pauseTicks` when these keys are used up. A batch has at most `bytes`.
+ */
+export const GATHERING = {
+  usualFactor: 2,
+  mostFactor: 6,
+  firstKeys: 2048,
+  keysForMeeting: 256,
+  mostKeys: 8192,
+  lastingTicks: 2000,
+  pauseTicks: { least: 500, most: 64_000 },
+  bytes: 256 << 10,
+} as const;
 
 /** Calls without a common key share a commit up to this size. A larger one would meet more conflicts (C55, C56). */
 export const SHARED_ROUND = { keys: 32, keysAcrossGroups: 128, bytes: 64 << 10 } as const;

@@ -126,6 +126,7 @@ export class Trips {
       const key = trip.job.keys[at];
       if (key !== undefined) this.#parts.routes.hot.mark(key, tick);
     }
+    if (trip.job.mayGather) this.#parts.routes.gathering.onHosted(trip.job.keys.length, hot.length, tick);
     this.#succeed(trip, result ?? trip.confirmed?.result ?? "", changes, seen);
   }
 

@@ -1,12 +1,13 @@
 /**
- * The two verdicts about a node on which the way of its commits depends: its disk is slow, and it is busy (G9). Each begins at
- * one limit and ends at another, so that the way does not flap. Safety depends on neither.
+ * The verdicts about a node on which the way of its commits depends: its disk is slow, and it is busy (G9). Each begins at
+ * one limit and ends at another, so that the way does not flap. A third one finds shares that take turns (H7). Safety depends
+ * on none of them.
  */
 import type { Clock } from "../../base/clock.ts";
-import { BUSY, QUICK_AGAIN_SHARE } from "../tuning.ts";
+import { BUSY, GATHERING, QUICK_AGAIN_SHARE } from "../tuning.ts";
 import type { TransactionHost } from "./host.ts";
 
-type ConditionsHost = Pick<TransactionHost, "options" | "flushUs" | "inputWaitUs"> & {
+type ConditionsHost = Pick<TransactionHost, "options" | "flushUs" | "inputWaitUs" | "isDistant"> & {
   readonly clock: Pick<Clock, "tick">;
 };
 
@@ -28,6 +29,8 @@ export class Conditions {
   #heavyKeys: number;
   /** The commits in a row that have begun under a light load. */
   #lightCommits = Infinity;
+  /** How long shares have waited recently, in the times of their decisions. */
+  #waits = 0;
 
   constructor(host: ConditionsHost) {
     this.#host = host;
@@ -54,6 +57,20 @@ export class Conditions {
 
   onEnded(keys: number): void {
     this.#openKeys -= keys;
+  }
+
+  hasSlowWrites(): boolean {
+    return this.hasSlowDisk() || this.#host.isDistant();
+  }
+
+  /** A share and a decision are one joint commit each, and shares wait for each other first. True: the shares keep waiting. */
+  takesTurnsAfter(shareTicks: number, decisionTicks: number): boolean {
+    if (!this.hasSlowWrites()) return false;
+    const factor = Math.min(GATHERING.mostFactor, shareTicks / Math.max(1, decisionTicks));
+    this.#waits = Math.max(0, this.#waits + factor - GATHERING.usualFactor);
+    if (this.#waits < this.#host.options.gathering.waits) return false;
+    this.#waits = 0;
+    return true;
   }
 
   #sample(tick: number): void {

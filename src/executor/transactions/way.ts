@@ -39,15 +39,18 @@ interface JointWay {
 export function chooseWay(commit: CommitFacts, node: NodeFacts): Choice {
   const { branches, hasLists, hasGuests } = commit;
   const primary = choosePrimary(branches, node, hasLists);
-  const joint = obstacleIn(commit) ?? jointWayOf(keysOf(branches), node, commit);
+  const joint = obstacleIn(commit) ?? jointWayOf(keysOf(branches), node, commit, changesIn(commit));
   if (typeof joint !== "string") return { way: joint.way, reason: joint.reason, primary };
   if (branches.length === 1 && !hasGuests && !hasLists) return { way: "replace", reason: "one-key", primary };
   return { way: typeof primary === "string" ? "decided" : intentWayOf(commit, primary, node), reason: joint, primary };
 }
 
-/** A forecast before the run: the groups of these keys in rising order, if their commit would need no intents. */
-export function jointGroupsOf(keys: readonly Key[], node: NodeFacts): readonly number[] | null {
-  const joint = jointWayOf(keys, node, null);
+/**
+ * A forecast before the run: the groups of these keys in rising order, if their commit would need no intents. `changes`: the
+ * keys that this commit is expected to change, with those of other calls.
+ */
+export function jointGroupsOf(keys: readonly Key[], node: NodeFacts, changes: number): readonly number[] | null {
+  const joint = jointWayOf(keys, node, null, changes);
   return typeof joint === "string" ? null : joint.groups;
 }
 
@@ -76,6 +79,10 @@ function keysOf(branches: readonly Branch[]): Key[] {
   return branches.map(({ key }) => key);
 }
 
+function changesIn({ branches }: CommitFacts): number {
+  return sumOf(branches, (one) => Number(isChange(one)));
+}
+
 function obstacleIn({ branches, pages, hasLists, isDeclined }: CommitFacts): Obstacle | null {
   if (hasLists) return "lists";
   if (branches.length + pages.length === 1) return "one-key";
@@ -84,11 +91,16 @@ function obstacleIn({ branches, pages, hasLists, isDeclined }: CommitFacts): Obs
 }
 
 /** Without `commit`, only the keys are known. */
-function jointWayOf(keys: readonly Key[], node: NodeFacts, commit: CommitFacts | null): JointWay | Obstacle {
+function jointWayOf(
+  keys: readonly Key[],
+  node: NodeFacts,
+  commit: CommitFacts | null,
+  changes: number,
+): JointWay | Obstacle {
   if (!node.options.jointCommits) return "unavailable";
   if (keys.length >= node.options.largeKeys) return "size";
   const local = node.localGroupOf(keys);
-  if (local < 0) return sharesOf(keys, node, commit);
+  if (local < 0) return sharesOf(keys, node, commit, changes);
   return node.jointCommitterOf(local) === null ? "unavailable" : { way: "joint", reason: "one-group", groups: [local] };
 }
 
@@ -97,7 +109,12 @@ export function takesShares(node: NodeFacts): boolean {
   return node.hasSeveralGroups() && node.allowsShares() && reasonForShares(0, node) !== null;
 }
 
-function sharesOf(keys: readonly Key[], node: NodeFacts, commit: CommitFacts | null): JointWay | Obstacle {
+function sharesOf(
+  keys: readonly Key[],
+  node: NodeFacts,
+  commit: CommitFacts | null,
+  changes: number,
+): JointWay | Obstacle {
   if (commit !== null && commit.pages.length > 0) return "pages";
   if (commit !== null && sumOf(commit.branches, bytesInShareOf) > MOST_BYTES_BY_SHARES) return "size";
   if (!node.hasSeveralGroups() || !node.allowsShares() || keys.length === 0) return "unavailable";
@@ -110,7 +127,6 @@ function sharesOf(keys: readonly Key[], node: NodeFacts, commit: CommitFacts | n
   }
   if (groups.some((group) => node.jointCommitterOf(group) === null)) return "unavailable";
   if (nameBytes > node.options.recordBytes) return "size";
-  const changes = commit === null ? keys.length : sumOf(commit.branches, (one) => Number(isChange(one)));
   const reason = groups.length === 1 ? "one-group" : reasonForShares(changes, node);
   return reason === null ? "slow-writes" : { way: "shares", reason, groups: groups.sort((a, b) => a - b) };
 }

@@ -13,6 +13,7 @@ class Scene {
     clock: { tick: () => this.#tick },
     options: DEFAULT_COMMITS,
     flushUs: () => this.flushUs,
+    isDistant: () => false,
     inputWaitUs: () => this.#waitUs,
   });
 

@@ -38,6 +38,8 @@ export interface SharedCommit {
   readonly shares: readonly Portion[];
   /** That of the highest group. */
   readonly deciding: Portion;
+  /** How long each of the shares took to be placed, and when all were. Null before that. */
+  placing: { readonly ticks: number; readonly endTick: number } | null;
 }
 
 export interface SharesParts {
@@ -45,6 +47,8 @@ export interface SharesParts {
   readonly joint: JointRequests;
   readonly resolver: Resolver;
   readonly finished: FinishedRecords;
+  /** A commit with shares has succeeded. */
+  readonly onTimes: (shareTicks: number, decisionTicks: number) => void;
 }
 
 export class Shares {
@@ -75,14 +79,15 @@ export class Shares {
       const graceMs = graceOf(request, host);
       const transaction = { id, primary: key, stamp: base.stamp, position: base.position, graceMs };
       if (given.terms.receipt !== undefined) issueReceipt(host, transaction, given.terms);
-      given.terms.whenReady(() => this.#placeAll({ request, transaction, shares, deciding }));
+      given.terms.whenReady(() => this.#placeAll({ request, transaction, shares, deciding, placing: null }));
     });
   }
 
   #placeAll(commit: SharedCommit): void {
     const { clock } = this.#parts.host;
     const { shares, request } = commit;
-    const isInOrder = shares.length <= 1 || clock.tick() < this.#inOrderUntilTick;
+    const beganTick = clock.tick();
+    const isInOrder = shares.length <= 1 || beganTick < this.#inOrderUntilTick;
     const failures: JointOutcome[] = [];
     const place = (share: Portion, next: (nothing: null) => void): void => {
       if (failures.length > 0) next(null);
@@ -98,6 +103,9 @@ export class Shares {
     const onPlaced = (): void => {
       const lost = failures.flatMap((failure) => (failure.status === "lost" ? failure.keys : []));
       if (lost.length > 0) this.#inOrderUntilTick = clock.tick() + IN_ORDER_TICKS;
+      const endTick = clock.tick();
+      if (shares.length > 0)
+        commit.placing = { ticks: (endTick - beganTick) / (isInOrder ? shares.length : 1), endTick };
       if (failures.length === 0) this.decide(commit);
       else if (lost.length === 0) this.rollBack(commit, DECLINED);
       else this.rollBack(commit, isInOrder ? { status: "lost", keys: lost } : WITHDRAWN);
@@ -201,9 +209,10 @@ export class Shares {
   }
 
   finish(commit: SharedCommit): void {
-    const { request, transaction, shares, deciding } = commit;
+    const { request, transaction, shares, deciding, placing } = commit;
     const { receipt } = request.terms;
     const isAnswered = deciding.outcome?.status === "ok";
+    if (placing !== null) this.#parts.onTimes(placing.ticks, this.#parts.host.clock.tick() - placing.endTick);
     const primary = isAnswered ? stateIn(deciding, request.primary, deciding.branches.length) : null;
     const drop = (): void => this.#primaries.onFinished(transaction.primary, transaction.id, primary);
     this.endShares(commit, "committed", () => (receipt === undefined ? drop() : receipt.whenReceived(drop)));

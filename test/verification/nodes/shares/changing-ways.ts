@@ -1,4 +1,4 @@
-/** Nodes that change the way of their commits during a run (G9). All disks count as slow, and pressure comes and goes at each node. */
+/** Nodes that change the way of their commits during a run (G9, H7). All disks count as slow, and pressure comes and goes at each node. */
 import type { Random } from "../../../../src/base/random.ts";
 import { TransactionFigures } from "../../../../src/replica/common/transaction-figures.ts";
 import { oneOf } from "../../draw.ts";
@@ -20,6 +20,7 @@ export function withChangingWays(plan: NodesPlan, random: Random): NodesPlan {
     slowFlushUs: 0,
     sharedKeys: oneOf(random, [3, 3, 64]),
     busy: { samples: 1, leastKeys: 1, calmSamples: oneOf(random, [1, 2]) },
+    gathering: { leastKeys: oneOf(random, [2, 2, 8]), waits: oneOf(random, [0, 1, 6]) },
   };
   return { ...plan, changesWays: true, tuning: { ...plan.tuning, commits } };
 }

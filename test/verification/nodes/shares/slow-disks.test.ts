@@ -108,6 +108,43 @@ it("a busy node changes to shares once, and back when one caller is left", { tag
   });
 });
 
+/** One caller at each node sends MSETs of 40 keys from so many. Returns the totals of a time after the start. */
+function withLargeWriters(keys: number) {
+  const play = (scene: ShareScene) => {
+    const random = new Random(1);
+    let calls = 0;
+    const next = (): Words => {
+      calls++;
+      return ["MSET", ...Array.from({ length: 40 }, () => [`k${random.below(keys)}`, "v"]).flat()];
+    };
+    const streams = scene.hosts.map(({ id }) => new Stream(scene, id, next));
+    const totalOf = (name: "callsSent" | "committed"): number =>
+      scene.hosts.reduce((sum, { id }) => sum + scene.node(id).commits.figures[name], 0);
+    scene.run(1500);
+    const before = { sent: totalOf("callsSent"), commits: totalOf("committed"), calls };
+    scene.run(400);
+    expect(streams.flatMap(({ errors }) => errors)).toEqual([]);
+    return {
+      sent: totalOf("callsSent") - before.sent,
+      commits: totalOf("committed") - before.commits,
+      calls: calls - before.calls,
+    };
+  };
+  return onHdds(play, { tuning: { commits: { sharedKeys: 16 } } });
+}
+
+it("large writes that often have a common key gather at one node, and share its commits (H7)", () => {
+  const { sent, commits, calls } = withLargeWriters(3000);
+  expect(sent).toBeGreaterThan(calls / 2);
+  expect(calls).toBeGreaterThan(2 * commits);
+});
+
+it("large writes on different keys stay at their nodes, apart from trials", () => {
+  const { sent, calls } = withLargeWriters(1e9);
+  expect(calls).toBeGreaterThan(30);
+  expect(sent).toBeLessThan(calls / 4);
+});
+
 it.each([
   ["its own group", ["{b}"], { "joint, one-group": 1 }, false],
   ["the deciding group", ["{a}"], { "shares, one-group": 1 }, false],
