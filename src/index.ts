@@ -12,27 +12,27 @@ export type { DeletePrefixOptions } from "./api/calls/delete-prefix.ts";
 export type { KeyCalls } from "./api/calls/key-calls.ts";
 export type { CallTrace } from "./api/calls/caller.ts";
 export type { Bytes } from "./callers/bytes.ts";
-export type { Versioned } from "./api/node/versioned.ts";
+export type { Versioned } from "./api/calls/versioned.ts";
 export { loadConfig } from "./api/config.ts";
 export type { BatchResult, BatchResults } from "./api/calls/batches.ts";
-export type { TransactionLogs } from "./api/logs/transaction-logs.ts";
+export type { TransactionLogs } from "./api/calls/logs/transaction-logs.ts";
 export type { Logs } from "./api/logs/logs.ts";
-export type * from "./api/logs/types.ts";
-export type { KeyList, KeysOptions } from "./api/node/keys.ts";
-export type { MemberStatus, NodeStatus, Problem } from "./api/node/status.ts";
-export type { NodeHash } from "./api/node/structures/hash.ts";
-export type { NodeList } from "./api/node/structures/list.ts";
-export type { NodeSet } from "./api/node/structures/set.ts";
-export type { BetweenOptions, NodeSortedSet, ScoreBounds, ScoredMember } from "./api/node/structures/sorted-set.ts";
+export type * from "./api/calls/logs/types.ts";
+export type { KeyList, KeysOptions } from "./api/calls/keys.ts";
+export type { MemberStatus, NodeStatus, Problem } from "./api/calls/status.ts";
+export type { NodeHash } from "./api/calls/structures/hash.ts";
+export type { NodeList } from "./api/calls/structures/list.ts";
+export type { NodeSet } from "./api/calls/structures/set.ts";
+export type { BetweenOptions, NodeSortedSet, ScoreBounds, ScoredMember } from "./api/calls/structures/sorted-set.ts";
 export type {
   Delivery,
   NodeStream,
   NodeStreamEntry,
   StreamRangeOptions,
   StreamReadOptions,
-} from "./api/node/structures/stream.ts";
-export type { Fields, WaitOptions } from "./api/node/structures/common.ts";
-export { type ExpiresAt, MAX_KEY_BYTES, type NodeExpiry, type SetOptions } from "./api/node/arguments.ts";
+} from "./api/calls/structures/stream.ts";
+export type { Fields, WaitOptions } from "./api/calls/structures/common.ts";
+export { type ExpiresAt, MAX_KEY_BYTES, type NodeExpiry, type SetOptions } from "./api/calls/arguments.ts";
 export type { Listing } from "./callers/listing.ts";
 export type { ReadArgument, ReadOptions } from "./api/calls/signals.ts";
 export type { NodeTransaction, NodeTransactionOptions } from "./api/calls/transaction.ts";
@@ -40,10 +40,10 @@ export type { ShownKind as Kind } from "./values/content.ts";
 export type { Leader, NodeElection } from "./api/locks/election.ts";
 export type { NodeLock } from "./api/locks/lock.ts";
 export type { LockOptions, LockWaitOptions } from "./api/locks/locks.ts";
-export type { Fence, KeyOperation, NodeBatchOperation, PartOperation } from "./api/node/batch.ts";
+export type { Fence, KeyOperation, NodeBatchOperation, PartOperation } from "./api/calls/batch.ts";
 export type { Encoding } from "./api/calls/encodings.ts";
-export type { NodeEntry, NodeRange, NodeRangeOptions } from "./api/node/range.ts";
-export type { NodeView, ViewOperation, ViewOptions, ViewState } from "./api/node/view.ts";
+export type { NodeEntry, NodeRange, NodeRangeOptions } from "./api/calls/range.ts";
+export type { NodeView, ViewOperation, ViewOptions, ViewState } from "./api/view.ts";
 export type { ViewCalls, ViewTransaction } from "./api/calls/view-calls.ts";
 export type { KeyState, KeysWatch, Watch, WatchOptions } from "./api/calls/watch.ts";
 export type { NodeBackupOptions, NodeBackupResult } from "./api/node/backup.ts";

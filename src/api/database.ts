@@ -32,16 +32,16 @@ import {
   prefixOf,
   signalOf,
   versionOf,
-} from "./node/arguments.ts";
-import type { NodeBatchOperation } from "./node/batch.ts";
+} from "./calls/arguments.ts";
+import type { NodeBatchOperation } from "./calls/batch.ts";
 import type { Encoding } from "./calls/encodings.ts";
-import { type KeyList, keyList, type KeysOptions } from "./node/keys.ts";
-import { entryOf, type NodeEntry, type NodeRange, type NodeRangeOptions, rangeOf } from "./node/range.ts";
-import type { NodeStatus } from "./node/status.ts";
-import type { WaitOptions } from "./node/structures/common.ts";
+import { type KeyList, keyList, type KeysOptions } from "./calls/keys.ts";
+import { entryOf, type NodeEntry, type NodeRange, type NodeRangeOptions, rangeOf } from "./calls/range.ts";
+import type { NodeStatus } from "./calls/status.ts";
+import type { WaitOptions } from "./calls/structures/common.ts";
 import type { NodeTransaction, NodeTransactionOptions } from "./calls/transaction.ts";
-import type { Versioned } from "./node/versioned.ts";
-import { NodeView, type ViewOptions } from "./node/view.ts";
+import type { Versioned } from "./calls/versioned.ts";
+import { NodeView, type ViewOptions } from "./view.ts";
 import { type KeysWatch, type Watch, WATCH_NAMES, watchKey, type WatchOptions, watchPrefix } from "./calls/watch.ts";
 
 export interface UsageOptions {

@@ -5,7 +5,7 @@ import { refuseSurplusArguments } from "../callers/no-options.ts";
 import type { NodeStats, PLogView } from "../node/index.ts";
 import type { MoveCommand } from "../services/orders/move-slots.ts";
 import { PlogDatabase } from "./database.ts";
-import { checkOptions, flagOf, keyOf, nodeNameOf, nodeNamesOf, signalOf } from "./node/arguments.ts";
+import { checkOptions, flagOf, keyOf, nodeNameOf, nodeNamesOf, signalOf } from "./calls/arguments.ts";
 import { backUp, type NodeBackupOptions, type NodeBackupResult } from "./node/backup.ts";
 import type { Lifetime } from "./node/lifetime.ts";
 import { awaitOrder, giveOrder, type MoveOptions } from "./node/members.ts";

@@ -2,7 +2,7 @@
 // and six real nodes for logs in other groups. verification/nodes/logs.ts searches the faults.
 import { describe, expect, it } from "vitest";
 import { type Simulation, simulate } from "../../src/api/simulation.ts";
-import type { LogEvent, StateMachineOptions } from "../../src/api/logs/types.ts";
+import type { LogEvent, StateMachineOptions } from "../../src/api/calls/logs/types.ts";
 import type { PlogError, PlogNode } from "../../src/index.ts";
 import { openCluster, PATIENT } from "./real-nodes.ts";
 

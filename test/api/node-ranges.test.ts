@@ -1,7 +1,7 @@
 // Ranges, cursors and views of a node: against a sorted list, on the real engine with one group and with several.
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { cursorOf, spanFrom } from "../../src/api/node/cursor.ts";
+import { cursorOf, spanFrom } from "../../src/api/calls/cursor.ts";
 import type { NodeRangeOptions, PlogNode } from "../../src/index.ts";
 import { fill, openCluster, PATIENT } from "./real-nodes.ts";
 

@@ -1,9 +1,9 @@
 // Goal: a small buffer that outlives a turn keeps no pool of Node in memory. Method: the size of the memory behind it.
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { bufferOf } from "../../src/api/logs/arguments.ts";
-import { valueOf } from "../../src/api/node/arguments.ts";
-import { nameOf } from "../../src/api/node/keys.ts";
+import { bufferOf } from "../../src/api/calls/logs/arguments.ts";
+import { valueOf } from "../../src/api/calls/arguments.ts";
+import { nameOf } from "../../src/api/calls/keys.ts";
 import {
   ownBytesOf,
   ownCopy,

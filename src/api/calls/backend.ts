@@ -18,12 +18,12 @@ import type { ShownKind } from "../../values/content.ts";
 import type { KeyPage } from "../../values/key-lists.ts";
 import type { Append, Appended } from "../../values/structures/log.ts";
 import type { Unproven } from "../../values/structures/log-batch.ts";
-import type { Attempt, AttemptResult, Withdrawal } from "../locks/steps.ts";
-import type { ExpiresAt, NodeExpiry, SetOptions } from "../node/arguments.ts";
-import type { BatchExtras, NodeBatchOperation, WrittenBatch } from "../node/batch.ts";
+import type { Attempt, AttemptResult, Withdrawal } from "./lock-steps.ts";
+import type { ExpiresAt, NodeExpiry, SetOptions } from "./arguments.ts";
+import type { BatchExtras, NodeBatchOperation, WrittenBatch } from "./batch.ts";
 import type { HeldFence } from "../node/ranges/deletions.ts";
-import type { NodeStatus } from "../node/status.ts";
-import type { Versioned } from "../node/versioned.ts";
+import type { NodeStatus } from "./status.ts";
+import type { Versioned } from "./versioned.ts";
 
 export type StructureName = "hash" | "list" | "memberSet" | "sortedSet" | "stream";
 

@@ -4,8 +4,8 @@ import { isOptions, refuseUnknownOptions } from "../../config/known-options.ts";
 import { copied } from "../../callers/context.ts";
 import type { Proof, Unproven } from "../../values/structures/log-batch.ts";
 import { appendError } from "../errors.ts";
-import { flagOf } from "../node/arguments.ts";
-import type { NodeBatchOperation, WrittenBatch } from "../node/batch.ts";
+import { flagOf } from "./arguments.ts";
+import type { NodeBatchOperation, WrittenBatch } from "./batch.ts";
 import type { Ask, Backend } from "./backend.ts";
 
 /** Each can take the time limit of a request. */

@@ -6,7 +6,7 @@ import type { Key } from "../../base/key.ts";
 import type { Bytes } from "../../callers/bytes.ts";
 import { type ArgumentCounts, refuseSurplusArguments, takenArguments } from "../../callers/no-options.ts";
 import { namedError } from "../errors.ts";
-import { MAX_KEY_BYTES } from "../node/arguments.ts";
+import { MAX_KEY_BYTES } from "./arguments.ts";
 import type { Ask, KeyRequests } from "./backend.ts";
 import { readWithSignal } from "./signals.ts";
 

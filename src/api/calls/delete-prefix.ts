@@ -4,9 +4,9 @@ import { PROTOCOL_19, releasesWith } from "../../base/levels.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import { isOptions } from "../../config/known-options.ts";
 import { RANKS } from "../../values/key-lists.ts";
-import { checkOptions, invalid, keyOf } from "../node/arguments.ts";
-import { commandOfOperation, type Fence } from "../node/batch.ts";
-import type { Pages } from "../node/keys.ts";
+import { checkOptions, invalid, keyOf } from "./arguments.ts";
+import { commandOfOperation, type Fence } from "./batch.ts";
+import type { Pages } from "./keys.ts";
 import { allWrites, type HeldFence } from "../node/ranges/deletions.ts";
 import type { Ask, Backend } from "./backend.ts";
 

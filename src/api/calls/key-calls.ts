@@ -2,17 +2,17 @@
 import { ownCopy } from "../../buffers/kept-buffers.ts";
 import type { Bytes } from "../../callers/bytes.ts";
 import type { ShownKind as Kind } from "../../values/content.ts";
-import { checkArray, type ExpiresAt, keyOf, type NodeExpiry, type SetOptions } from "../node/arguments.ts";
-import { type VersionsOptions, wantsVersions } from "../node/batch.ts";
-import type { NodeHash } from "../node/structures/hash.ts";
-import type { NodeList } from "../node/structures/list.ts";
-import type { NodeSet } from "../node/structures/set.ts";
-import type { NodeSortedSet } from "../node/structures/sorted-set.ts";
-import type { NodeStream } from "../node/structures/stream.ts";
-import { copyOfVersioned, type Versioned } from "../node/versioned.ts";
+import { checkArray, type ExpiresAt, keyOf, type NodeExpiry, type SetOptions } from "./arguments.ts";
+import { type VersionsOptions, wantsVersions } from "./batch.ts";
+import type { NodeHash } from "./structures/hash.ts";
+import type { NodeList } from "./structures/list.ts";
+import type { NodeSet } from "./structures/set.ts";
+import type { NodeSortedSet } from "./structures/sorted-set.ts";
+import type { NodeStream } from "./structures/stream.ts";
+import { copyOfVersioned, type Versioned } from "./versioned.ts";
 import { asCalls, type Caller } from "./caller.ts";
 import type { ReadArgument, ReadOptions } from "./signals.ts";
-import { structureOf } from "./structures.ts";
+import { structureOf } from "./structures/structures.ts";
 
 /**
  * The calls on keys of a node, a client or a transaction. `Written` is the result of a `set`: the new version or null, and in a

@@ -10,12 +10,12 @@ import { MOST_NAMES } from "../../services/keys/questions.ts";
 import { spanOfPrefix } from "../../services/keys/ranges.ts";
 import { RANKS } from "../../values/key-lists.ts";
 import { MAX_LOCK_VALUE_BYTES } from "../../values/lock-value.ts";
-import { MAX_NUMBER, MAX_PAGE_ENTRIES, MAX_REQUEST_ID_BYTES } from "../logs/arguments.ts";
-import { TTL_MS } from "../locks/steps.ts";
-import { keyOf, MAX_KEY_BYTES } from "../node/arguments.ts";
-import { commandOfOperation, type NodeBatchOperation } from "../node/batch.ts";
+import { MAX_NUMBER, MAX_PAGE_ENTRIES, MAX_REQUEST_ID_BYTES } from "./logs/arguments.ts";
+import { TTL_MS } from "./lock-steps.ts";
+import { keyOf, MAX_KEY_BYTES } from "./arguments.ts";
+import { commandOfOperation, type NodeBatchOperation } from "./batch.ts";
 import type { Requests } from "./backend.ts";
-import { structureCall } from "./structures.ts";
+import { structureCall } from "./structures/structures.ts";
 
 export type RequestName = keyof Requests;
 

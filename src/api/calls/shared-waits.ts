@@ -1,6 +1,6 @@
 /** The watches of one key that have seen the same version share one wait at the node. */
 import type { Key } from "../../base/key.ts";
-import { copyOfVersioned, type Versioned } from "../node/versioned.ts";
+import { copyOfVersioned, type Versioned } from "./versioned.ts";
 
 type Found = Versioned | null;
 type WaitForChange = (key: Key, version: number, signal: AbortSignal) => Promise<Found>;

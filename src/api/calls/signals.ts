@@ -1,7 +1,7 @@
 /** Ends calls by signals. That of a read ends only the wait of its caller: a read has no effect, so its node needs no notice. */
 import { isOptions } from "../../config/known-options.ts";
 import { ownError } from "../errors.ts";
-import { signalOf } from "../node/arguments.ts";
+import { signalOf } from "./arguments.ts";
 
 export interface ReadOptions {
   /** Rejects the call at once, with the signal's reason. */

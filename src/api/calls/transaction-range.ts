@@ -1,8 +1,8 @@
 /** The caller's side of a range in a transaction. node/ranges/run-ranges.ts answers its pages. */
 import { rawKey } from "../../base/key.ts";
 import { shownName } from "../errors.ts";
-import type { RangeSource } from "../node/range.ts";
-import { versionedOf } from "../node/versioned.ts";
+import type { RangeSource } from "./range.ts";
+import { versionedOf } from "./versioned.ts";
 import type { Caller } from "./caller.ts";
 
 /** For each run, the number of its last range. */

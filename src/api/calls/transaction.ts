@@ -1,8 +1,8 @@
 /** What the function of a transaction can do. transactions.ts runs it, and node/transact.ts commits it. */
 import type { OnlyKnown } from "../../config/known-options.ts";
 import { refuseSurplusArguments } from "../../callers/no-options.ts";
-import { entryOf, type NodeEntry, type NodeRange, type NodeRangeOptions, rangeOf } from "../node/range.ts";
-import { TransactionLogs } from "../logs/transaction-logs.ts";
+import { entryOf, type NodeEntry, type NodeRange, type NodeRangeOptions, rangeOf } from "./range.ts";
+import { TransactionLogs } from "./logs/transaction-logs.ts";
 import type { Caller } from "./caller.ts";
 import { KeyCalls } from "./key-calls.ts";
 import { sourceIn } from "./transaction-range.ts";

@@ -9,7 +9,7 @@ import type { Bytes } from "../../callers/bytes.ts";
 import type { NameSpan } from "../../replica/group-names.ts";
 import { nextTurn } from "../../services/common/timers.ts";
 import { describeCall, namedError, ownError, shownName } from "../errors.ts";
-import { invalid } from "../node/arguments.ts";
+import { invalid } from "./arguments.ts";
 import { NodeTransaction } from "./transaction.ts";
 import type { Ask, Backend, Committed, KeyRequests, RunBody } from "./backend.ts";
 import { type Caller, isTraced, traced, tracedCall } from "./caller.ts";

@@ -3,7 +3,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { Key } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import type { Bytes } from "../../callers/bytes.ts";
-import { nameOf } from "../node/keys.ts";
+import { nameOf } from "./keys.ts";
 import type { PrefixWatches } from "./prefix-watches.ts";
 import type { ListProblem } from "../../executor/lists/list-loads.ts";
 import { PrefixWatch, type PrefixWatchHost } from "../../services/keys/prefix-watch.ts";

@@ -6,11 +6,11 @@ import { MAX_LOCK_VALUE_BYTES } from "../../values/lock-value.ts";
 import { tracedCall } from "../calls/caller.ts";
 import { type ReadOptions, unlessAborted } from "../calls/signals.ts";
 import { shownName } from "../errors.ts";
-import { checkOptions, signalOf } from "../node/arguments.ts";
+import { checkOptions, signalOf } from "../calls/arguments.ts";
 import { mapWatch, type Watch, type WatchHost, watchKey, type WatchOptions } from "../calls/watch.ts";
 import type { NodeLock } from "./lock.ts";
 import type { Locks, LockWaitOptions } from "./locks.ts";
-import { lockIn } from "./steps.ts";
+import { lockIn } from "../calls/lock-steps.ts";
 
 export interface Leader {
   /** What the leader has given to `campaign`. */

@@ -8,8 +8,8 @@ import { refuseSurplusArguments } from "../../callers/no-options.ts";
 import type { Ask } from "../calls/backend.ts";
 import { tracedCall } from "../calls/caller.ts";
 import { shownName } from "../errors.ts";
-import type { Fence } from "../node/batch.ts";
-import { nameOf } from "../node/keys.ts";
+import type { Fence } from "../calls/batch.ts";
+import { nameOf } from "../calls/keys.ts";
 
 /** Parts of the time to live: a renewal begins after the first, and the holder relies on the lock until the second. */
 const RENEW_SHARE = 1 / 4;

@@ -3,11 +3,11 @@ import type { Key } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import { decodeLock, encodeLock, type LockValue } from "../../values/lock-value.ts";
 import type { Backend } from "../calls/backend.ts";
-import { checkOptions, invalid, signalOf } from "../node/arguments.ts";
+import { checkOptions, invalid, signalOf } from "../calls/arguments.ts";
 import { abortedBy } from "../calls/signals.ts";
 import { Line, type Waiter } from "./line.ts";
 import { type LockHost, NodeLock } from "./lock.ts";
-import { type Attempt, type AttemptResult, PLACE_RENEW_SHARE, placeLifeMs, TTL_MS } from "./steps.ts";
+import { type Attempt, type AttemptResult, PLACE_RENEW_SHARE, placeLifeMs, TTL_MS } from "../calls/lock-steps.ts";
 import { isPassing, type Leftover, pause, Withdrawals } from "./withdrawals.ts";
 
 export interface LockOptions {

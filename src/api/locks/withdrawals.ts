@@ -3,7 +3,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { Key } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import type { Backend } from "../calls/backend.ts";
-import type { Withdrawal } from "./steps.ts";
+import type { Withdrawal } from "../calls/lock-steps.ts";
 
 export interface Leftover extends Withdrawal {
   /** An attempt of the owner can still begin until this time of the cluster. */

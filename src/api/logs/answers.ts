@@ -5,7 +5,7 @@ import type { DeliveryParts } from "../../executor/logs/delivery.ts";
 import { type Done, type LogCalls, ok } from "../../executor/logs/log-calls.ts";
 import { WrongKind } from "../../values/errors.ts";
 import type { Answers, Ask, Requests } from "../calls/backend.ts";
-import { checkLength, MAX_SNAPSHOT_BYTES } from "./arguments.ts";
+import { checkLength, MAX_SNAPSHOT_BYTES } from "../calls/logs/arguments.ts";
 import { resultOf } from "./host.ts";
 
 type LogRequests = Pick<Requests, "logs.append" | "logs.read" | "logs.checkpoint" | "logs.snapshot">;

@@ -1,10 +1,10 @@
 /** `logs.follow`: a state machine whose `apply` waits until a loop has taken the entry. */
 import type { LogPosition } from "../../executor/logs/log-calls.ts";
 import { abortedBy } from "../calls/signals.ts";
-import { wholeOf } from "./arguments.ts";
+import { wholeOf } from "../calls/logs/arguments.ts";
 import type { LogHost } from "./host.ts";
 import { startMachine } from "./state-machine.ts";
-import type { FollowOptions, LogEvent, StateMachineOptions } from "./types.ts";
+import type { FollowOptions, LogEvent, StateMachineOptions } from "../calls/logs/types.ts";
 
 /** A single log is cheap to check, so a lost hint delays it less. */
 const RECHECK_MS = 1000;

@@ -4,7 +4,7 @@ import type { Done } from "../../executor/logs/log-calls.ts";
 import type { Key } from "../../base/key.ts";
 import type { Ask } from "../calls/backend.ts";
 import { callError } from "../errors.ts";
-import type { Pages } from "../node/keys.ts";
+import type { Pages } from "../calls/keys.ts";
 
 export interface LogHost {
   readonly ask: Ask;

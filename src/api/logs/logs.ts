@@ -4,7 +4,7 @@ import type { LogPage } from "../../executor/logs/log-calls.ts";
 import type { Bytes } from "../../callers/bytes.ts";
 import { asCalls, tracedCall } from "../calls/caller.ts";
 import type { ReadArgument, ReadOptions } from "../calls/signals.ts";
-import { checkOptions, flagOf, signalOf } from "../node/arguments.ts";
+import { checkOptions, flagOf, signalOf } from "../calls/arguments.ts";
 import {
   APPEND_NAMES,
   bufferOf,
@@ -15,7 +15,7 @@ import {
   MAX_PAGE_ENTRIES,
   snapshotOf,
   wholeOf,
-} from "./arguments.ts";
+} from "../calls/logs/arguments.ts";
 import { follow } from "./follow.ts";
 import type { LogHost } from "./host.ts";
 import { startMachine } from "./state-machine.ts";
@@ -29,7 +29,7 @@ import type {
   ReadLogOptions,
   StateMachine,
   StateMachineOptions,
-} from "./types.ts";
+} from "../calls/logs/types.ts";
 import { callersContext } from "../../callers/context.ts";
 
 /** The logs of a cluster. The name of an entity is the key of its log, so `node.delete` removes a log. */

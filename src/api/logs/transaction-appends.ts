@@ -3,8 +3,8 @@ import type { Key } from "../../base/key.ts";
 import type { PlogError } from "../../base/plog-error.ts";
 import { type Append, type Appended, circumstancesOf, logOf } from "../../values/structures/log.ts";
 import { appendError } from "../errors.ts";
-import type { RunOnKey } from "../node/structures/common.ts";
-import { checkLength, repeatedIdError, requestName } from "./arguments.ts";
+import type { RunOnKey } from "../calls/structures/common.ts";
+import { checkLength, repeatedIdError, requestName } from "../calls/logs/arguments.ts";
 
 export class TransactionAppends {
   #requests: Set<string> | null = null;

@@ -10,7 +10,7 @@ import type { EnteringCall } from "../../services/monitoring/entrance.ts";
 import { callError } from "../errors.ts";
 import type { Keyspace } from "../../values/keyspace.ts";
 import type { KeyTurns } from "./key-turns.ts";
-import type { RunOnKey, Waiting } from "./structures/common.ts";
+import type { RunOnKey, Waiting } from "../calls/structures/common.ts";
 import type { WriteOrder } from "./write-order.ts";
 import { abortedBy } from "../calls/signals.ts";
 

@@ -13,7 +13,7 @@ import { type Condition, NO_EXPIRY, type Step } from "../../values/operation.ts"
 import type { StepAnswer } from "../../values/steps.ts";
 import type { Append, Appended } from "../../values/structures/log.ts";
 import type { Answers, KeyRequests } from "../calls/backend.ts";
-import { answerOnStructure } from "../calls/structures.ts";
+import { answerOnStructure } from "../calls/structures/structures.ts";
 import { failureError } from "../errors.ts";
 import type { TransactionAppends } from "../logs/transaction-appends.ts";
 import {
@@ -27,9 +27,9 @@ import {
   setOptionsOf,
   valueOf,
   versionOf,
-} from "./arguments.ts";
-import type { RunOnKey } from "./structures/common.ts";
-import type { Versioned } from "./versioned.ts";
+} from "../calls/arguments.ts";
+import type { RunOnKey } from "../calls/structures/common.ts";
+import type { Versioned } from "../calls/versioned.ts";
 
 type SharedRequests = Pick<KeyRequests, "type" | "token" | "expiresAt" | "structure">;
 

@@ -16,7 +16,7 @@ import { PLAIN_BYTES } from "../../values/structures/tree-split.ts";
 import { renew } from "../../values/write-batch.ts";
 import { thrownError } from "../errors.ts";
 import type { ExecutorCalls } from "./calls.ts";
-import type { Step } from "./structures/common.ts";
+import type { Step } from "../calls/structures/common.ts";
 
 type KeyStep<Result = unknown> = (keyspace: Keyspace) => Result;
 

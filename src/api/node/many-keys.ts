@@ -15,7 +15,7 @@ import { RESTORING } from "./lifetime.ts";
 import { runListing, type Work } from "./ranges/run-listing.ts";
 import type { ServingNode } from "./serving.ts";
 import { READY_POLL_MS, type StartGate } from "./start-gate.ts";
-import { type Versioned, versionedIn, versionedOf } from "./versioned.ts";
+import { type Versioned, versionedIn, versionedOf } from "../calls/versioned.ts";
 
 const KEYS_PER_PAGE = 1000;
 const DOWN = { status: "refused", code: "LOADING", message: "the node does not serve" } as const;

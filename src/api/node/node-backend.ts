@@ -10,10 +10,10 @@ import type { ChangeReceiver } from "../../services/notifications/change-streams
 import { NO_EXPIRY, type Operation, type Step } from "../../values/operation.ts";
 import { type Answers, type Ask, askOf, type Backend, type Committed, type RunBody } from "../calls/backend.ts";
 import { operationOf, type RequestName, ruleOf } from "../calls/rules.ts";
-import { lockAnswers } from "../locks/answers.ts";
+import { lockAnswers } from "./lock-answers.ts";
 import { logAnswers } from "../logs/answers.ts";
-import { deltaOf, newExpiryOf, setOptionsOf, signalOf, valueOf, versionOf } from "./arguments.ts";
-import { writeBatch } from "./batch.ts";
+import { deltaOf, newExpiryOf, setOptionsOf, signalOf, valueOf, versionOf } from "../calls/arguments.ts";
+import { writeBatch } from "../calls/batch.ts";
 import { ExecutorCalls } from "./calls.ts";
 import { comparedExpiry, sharedAnswers } from "./key-answers.ts";
 import { Lifetime } from "./lifetime.ts";
@@ -23,7 +23,7 @@ import { Deletion } from "./ranges/deletions.ts";
 import type { ServingNode } from "./serving.ts";
 import { SingleKeys } from "./single-keys.ts";
 import { READY_POLL_MS } from "./start-gate.ts";
-import { statusOfCluster } from "./status.ts";
+import { statusOfCluster } from "../calls/status.ts";
 import { transact, type TransactionCalls } from "./transact.ts";
 
 /** Under load every batch is slow, so the slow log looks only at its first keys. */

@@ -15,7 +15,7 @@ import { DATABASES } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import type { OptionNames } from "../../config/known-options.ts";
 import { backupError } from "../errors.ts";
-import { flagOf, invalid, pathOf } from "./arguments.ts";
+import { flagOf, invalid, pathOf } from "../calls/arguments.ts";
 import { rateOf } from "./backup.ts";
 import { NodeTarget, type TargetNode } from "./node-target.ts";
 

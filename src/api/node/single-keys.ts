@@ -18,12 +18,12 @@ import { needsString } from "../../values/evaluate.ts";
 import type { Keyspace } from "../../values/keyspace.ts";
 import { writeOutcomeOf } from "../../values/steps.ts";
 import { closedError, failureError, readError, WAIT_LIMITS, writeError } from "../errors.ts";
-import { type Expiry, valueOf } from "./arguments.ts";
+import { type Expiry, valueOf } from "../calls/arguments.ts";
 import type { ExecutorCalls } from "./calls.ts";
 import { ExpiryCalls } from "./expiry-calls.ts";
 import type { Lifetime } from "./lifetime.ts";
 import type { ServingNode } from "./serving.ts";
-import { readPaged, type Versioned, versionedOf } from "./versioned.ts";
+import { readPaged, type Versioned, versionedOf } from "../calls/versioned.ts";
 
 type WriteAnswer = Extract<WriteOutcome, { status: "ok" | "failed" }>;
 type ReadAnswer = Extract<ReadOutcome, { readonly status: "ok" }>;

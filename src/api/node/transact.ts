@@ -16,10 +16,10 @@ import { countLoaded, KeyDraft } from "./key-draft.ts";
 import type { RangeLists } from "./ranges/range-lists.ts";
 import { RangeCheck } from "./ranges/range-check.ts";
 import { type RangedRun, RunRanges } from "./ranges/run-ranges.ts";
-import type { RunOnKey } from "./structures/common.ts";
+import type { RunOnKey } from "../calls/structures/common.ts";
 import { DraftAnswers, type Drafts } from "./key-answers.ts";
 import { askOf, type Committed, type KeyRequests, type RunBody as Body } from "../calls/backend.ts";
-import { invalid } from "./arguments.ts";
+import { invalid } from "../calls/arguments.ts";
 
 const DEFAULT_TIMEOUT_MS = 10_000;
 const LEAST_CLAIM_MS = 20;

@@ -4,7 +4,7 @@ import { PlogError } from "../../base/plog-error.ts";
 import type { ClientRights } from "../../services/hosted-node.ts";
 import type { KeyRequests } from "../calls/backend.ts";
 import { keyShape, keysOf, operationOf, type RequestName, RULES, ruleOf } from "../calls/rules.ts";
-import { structureCall } from "../calls/structures.ts";
+import { structureCall } from "../calls/structures/structures.ts";
 import { MOST_OPEN } from "../client/protocol.ts";
 import type { NodeBackend } from "../node/node-backend.ts";
 import { Drafts } from "./drafts.ts";

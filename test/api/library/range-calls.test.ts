@@ -1,7 +1,7 @@
 // Goal: a range answers its calls as an async generator would. Method: a source with fixed pages.
 // node-ranges.test.ts has real nodes.
 import { expect, it } from "vitest";
-import { type NodeRange, rangeOf, type RangeSource } from "../../../src/api/node/range.ts";
+import { type NodeRange, rangeOf, type RangeSource } from "../../../src/api/calls/range.ts";
 import { userKey } from "../../../src/base/key.ts";
 
 const FOUND = { value: Buffer.of(), version: 1, expiresAtMs: undefined };

@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import { type NodeBatchOperation, type PlogNode, simulate } from "../../../src/api/simulation.ts";
 import { fill, openCluster, sorted } from "../real-nodes.ts";
 import { withSixNodes } from "./six-nodes.ts";
-import type { ViewState } from "../../../src/api/node/view.ts";
+import type { ViewState } from "../../../src/api/view.ts";
 
 it("returns the versions that a batch has made, also if batches meet at a host", async () => {
   await withSixNodes(async (sim, node) => {

@@ -4,7 +4,7 @@ import { clientBytes, type Key } from "../../base/key.ts";
 import { type KeyPage, RANKS } from "../../values/key-lists.ts";
 import type { Bytes } from "../../callers/bytes.ts";
 import { listingOf } from "../../callers/listing.ts";
-import type { ReadOptions } from "../calls/signals.ts";
+import type { ReadOptions } from "./signals.ts";
 
 export interface KeysOptions extends ReadOptions {
   /** Only keys that begin with these bytes. Default: all keys. */

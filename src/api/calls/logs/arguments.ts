@@ -1,11 +1,11 @@
 /** Checks the arguments of `node.logs`, and converts them to the byte strings of the modules below. */
-import { ownBytesOf } from "../../buffers/kept-buffers.ts";
-import { clientBytes, type Key, userKey } from "../../base/key.ts";
-import { PlogError } from "../../base/plog-error.ts";
-import { type Bytes, bytesOf } from "../../callers/bytes.ts";
-import type { Append, Appended } from "../../values/structures/log.ts";
-import { appendError } from "../errors.ts";
-import { invalid, MAX_KEY_BYTES } from "../node/arguments.ts";
+import { ownBytesOf } from "../../../buffers/kept-buffers.ts";
+import { clientBytes, type Key, userKey } from "../../../base/key.ts";
+import { PlogError } from "../../../base/plog-error.ts";
+import { type Bytes, bytesOf } from "../../../callers/bytes.ts";
+import type { Append, Appended } from "../../../values/structures/log.ts";
+import { appendError } from "../../errors.ts";
+import { invalid, MAX_KEY_BYTES } from "../arguments.ts";
 import type { AppendOptions } from "./types.ts";
 
 /** Indexes and ids have 48 bits. */

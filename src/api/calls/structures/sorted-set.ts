@@ -1,6 +1,6 @@
 /** The calls of the library on a sorted set. */
 import { ownBytesOf } from "../../../buffers/kept-buffers.ts";
-import type { ReadArgument, ReadOptions } from "../../calls/signals.ts";
+import type { ReadArgument, ReadOptions } from "../signals.ts";
 import type { Key } from "../../../base/key.ts";
 import { type Scored, SortedSet } from "../../../values/structures/sorted-set.ts";
 import type { Bytes } from "../../../callers/bytes.ts";

@@ -1,6 +1,6 @@
 /** The calls of the library on a set. */
 import { ownBytesOf } from "../../../buffers/kept-buffers.ts";
-import type { ReadArgument, ReadOptions } from "../../calls/signals.ts";
+import type { ReadArgument, ReadOptions } from "../signals.ts";
 import type { ScanStep } from "../../../values/structures/member-hash.ts";
 import type { Key } from "../../../base/key.ts";
 import { MemberSet } from "../../../values/structures/set.ts";

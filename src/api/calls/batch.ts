@@ -18,8 +18,8 @@ import {
   type WriteType,
 } from "../../values/write-batch.ts";
 import { type Proof, type Unproven, wordsOfAppend } from "../../values/structures/log-batch.ts";
-import { checkedAppend, repeatedIdError, requestName } from "../logs/arguments.ts";
-import type { AppendOptions } from "../logs/types.ts";
+import { checkedAppend, repeatedIdError, requestName } from "./logs/arguments.ts";
+import type { AppendOptions } from "./logs/types.ts";
 import {
   deltaOf,
   type Expiry,
@@ -32,7 +32,7 @@ import {
   valueOf,
   versionOf,
 } from "./arguments.ts";
-import type { ExecutorCalls } from "./calls.ts";
+import type { ExecutorCalls } from "../node/calls.ts";
 import { type Fields, pairsOf, spanOf, textOf } from "./structures/common.ts";
 import { checkScore } from "./structures/sorted-set.ts";
 

@@ -1,31 +1,31 @@
 /** `node.view`: the calls of a node or client, for the keys under one prefix and values of one type. */
-import { PlogError } from "../../base/plog-error.ts";
-import type { OnlyKnown } from "../../config/known-options.ts";
-import type { Bytes } from "../../callers/bytes.ts";
-import { copied } from "../../callers/context.ts";
-import { refuseSurplusArguments } from "../../callers/no-options.ts";
-import type { DeletePrefixOptions } from "../calls/delete-prefix.ts";
-import { type BatchOptions, type BatchResults, shownBy } from "../calls/batches.ts";
-import type { KeyCalls } from "../calls/key-calls.ts";
-import { ViewCalls, ViewNames, type ViewTransaction } from "../calls/view-calls.ts";
-import type { NodeElection } from "../locks/election.ts";
-import type { NodeLock } from "../locks/lock.ts";
-import type { LockOptions, LockWaitOptions } from "../locks/locks.ts";
-import { checkArray, checkOptions } from "./arguments.ts";
+import { PlogError } from "../base/plog-error.ts";
+import type { OnlyKnown } from "../config/known-options.ts";
+import type { Bytes } from "../callers/bytes.ts";
+import { copied } from "../callers/context.ts";
+import { refuseSurplusArguments } from "../callers/no-options.ts";
+import type { DeletePrefixOptions } from "./calls/delete-prefix.ts";
+import { type BatchOptions, type BatchResults, shownBy } from "./calls/batches.ts";
+import type { KeyCalls } from "./calls/key-calls.ts";
+import { ViewCalls, ViewNames, type ViewTransaction } from "./calls/view-calls.ts";
+import type { NodeElection } from "./locks/election.ts";
+import type { NodeLock } from "./locks/lock.ts";
+import type { LockOptions, LockWaitOptions } from "./locks/locks.ts";
+import { checkArray, checkOptions } from "./calls/arguments.ts";
 import {
   commandOfOperation,
   type Fence,
   type KeyOperation,
   type NodeBatchOperation,
   type PartOperation,
-} from "./batch.ts";
-import { type Encoding, encodingOf } from "../calls/encodings.ts";
-import type { KeyList, KeysOptions } from "./keys.ts";
-import { type Listing, listingOf } from "../../callers/listing.ts";
-import type { NodeEntry, NodeRange, NodeRangeOptions, RangeSource } from "./range.ts";
-import type { NodeTransaction, NodeTransactionOptions } from "../calls/transaction.ts";
-import type { Versioned } from "./versioned.ts";
-import { type KeyState, type KeysWatch, mapWatch, type Watch, WATCH_NAMES, type WatchOptions } from "../calls/watch.ts";
+} from "./calls/batch.ts";
+import { type Encoding, encodingOf } from "./calls/encodings.ts";
+import type { KeyList, KeysOptions } from "./calls/keys.ts";
+import { type Listing, listingOf } from "../callers/listing.ts";
+import type { NodeEntry, NodeRange, NodeRangeOptions, RangeSource } from "./calls/range.ts";
+import type { NodeTransaction, NodeTransactionOptions } from "./calls/transaction.ts";
+import type { Versioned } from "./calls/versioned.ts";
+import { type KeyState, type KeysWatch, mapWatch, type Watch, WATCH_NAMES, type WatchOptions } from "./calls/watch.ts";
 
 export interface ViewOptions<Form> {
   /** Stands before each key of the view. Default: none. */

@@ -2,18 +2,18 @@
  * The calls on structures, as requests. The classes of node/structures run only where a request is answered. A caller gets a
  * stand-in with the same methods, each of which sends its name and its arguments there.
  */
-import type { Key } from "../../base/key.ts";
-import type { Bytes } from "../../callers/bytes.ts";
-import { shownName } from "../errors.ts";
-import type { RunOnKey, StructureCall } from "../node/structures/common.ts";
-import { HASH_CALLS, NodeHash } from "../node/structures/hash.ts";
-import { LIST_CALLS, NodeList } from "../node/structures/list.ts";
-import { NodeSet, SET_CALLS } from "../node/structures/set.ts";
-import { NodeSortedSet, SORTED_SET_CALLS } from "../node/structures/sorted-set.ts";
-import { NodeStream, STREAM_CALLS } from "../node/structures/stream.ts";
-import type { StructureName } from "./backend.ts";
-import { type Caller, withArguments } from "./caller.ts";
-import { readWithSignal } from "./signals.ts";
+import type { Key } from "../../../base/key.ts";
+import type { Bytes } from "../../../callers/bytes.ts";
+import { shownName } from "../../errors.ts";
+import type { RunOnKey, StructureCall } from "./common.ts";
+import { HASH_CALLS, NodeHash } from "./hash.ts";
+import { LIST_CALLS, NodeList } from "./list.ts";
+import { NodeSet, SET_CALLS } from "./set.ts";
+import { NodeSortedSet, SORTED_SET_CALLS } from "./sorted-set.ts";
+import { NodeStream, STREAM_CALLS } from "./stream.ts";
+import type { StructureName } from "../backend.ts";
+import { type Caller, withArguments } from "../caller.ts";
+import { readWithSignal } from "../signals.ts";
 
 const STRUCTURES = {
   hash: { Type: NodeHash, calls: HASH_CALLS },

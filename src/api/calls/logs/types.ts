@@ -1,5 +1,5 @@
 /** The public types of `node.logs`. */
-import type { Bytes } from "../../callers/bytes.ts";
+import type { Bytes } from "../../../callers/bytes.ts";
 
 export interface AppendOptions {
   /** Appends only if the entry gets this index. 1 creates the log. */

@@ -5,10 +5,10 @@ import type { Keyspace } from "../../values/keyspace.ts";
 import type { Operation, WriteOutcome } from "../../values/operation.ts";
 import type { Answers, Requests } from "../calls/backend.ts";
 import { callError, closedError, writeError } from "../errors.ts";
-import type { ExecutorCalls } from "../node/calls.ts";
-import type { Lifetime } from "../node/lifetime.ts";
-import type { ServingNode } from "../node/serving.ts";
-import { type AttemptResult, queueOf, take, withdraw } from "./steps.ts";
+import type { ExecutorCalls } from "./calls.ts";
+import type { Lifetime } from "./lifetime.ts";
+import type { ServingNode } from "./serving.ts";
+import { type AttemptResult, queueOf, take, withdraw } from "../calls/lock-steps.ts";
 
 /** For the answer of a renewal, and the bytes that it compares. */
 const RENEWAL_BYTES = 4096;

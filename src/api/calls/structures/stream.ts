@@ -1,6 +1,6 @@
 /** The calls of the library on a stream and its consumer groups. */
 import { ownBytesOf } from "../../../buffers/kept-buffers.ts";
-import type { ReadOptions } from "../../calls/signals.ts";
+import type { ReadOptions } from "../signals.ts";
 import type { Key } from "../../../base/key.ts";
 import { PlogError } from "../../../base/plog-error.ts";
 import type { Bytes } from "../../../callers/bytes.ts";

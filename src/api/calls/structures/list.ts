@@ -1,6 +1,6 @@
 /** The calls of the library on a list. */
 import { ownBytesOf } from "../../../buffers/kept-buffers.ts";
-import type { ReadOptions } from "../../calls/signals.ts";
+import type { ReadOptions } from "../signals.ts";
 import type { Key } from "../../../base/key.ts";
 import { type End, List } from "../../../values/structures/list.ts";
 import type { Bytes } from "../../../callers/bytes.ts";

@@ -4,7 +4,7 @@ import { queryOf, RANGE_NAMES, type RangeOptions } from "../../kv/range.ts";
 import { type NameSpan, restOf } from "../../replica/group-names.ts";
 import { MOST_NAMES } from "../../services/keys/questions.ts";
 import { type KeyVersion, type PageQuery, type RangePage, spanOfPrefix } from "../../services/keys/ranges.ts";
-import { type ReadOptions, throwIfAborted, unlessAborted } from "../calls/signals.ts";
+import { type ReadOptions, throwIfAborted, unlessAborted } from "./signals.ts";
 import { signalOf } from "./arguments.ts";
 import { cursorOf, spanFrom } from "./cursor.ts";
 import { nameOf } from "./keys.ts";

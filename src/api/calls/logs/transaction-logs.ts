@@ -1,7 +1,7 @@
 /** `tx.logs`: the appends of a transaction, at its caller. transaction-appends.ts answers them. */
-import type { Bytes } from "../../callers/bytes.ts";
-import { asCalls, type Caller } from "../calls/caller.ts";
-import { checkOptions } from "../node/arguments.ts";
+import type { Bytes } from "../../../callers/bytes.ts";
+import { asCalls, type Caller } from "../caller.ts";
+import { checkOptions } from "../arguments.ts";
 import { APPEND_NAMES, checkedAppend, indexOf, keyOf } from "./arguments.ts";
 import type { AppendOptions } from "./types.ts";
 
