@@ -40,13 +40,28 @@ const ORDERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["stats"],
     ["*"],
   ],
+  "src/executor/": [["limits.ts"], ["tuning.ts"], ["transactions"], ["pages", "flushes"], ["*"], ["logs"]],
   "src/node/": [["*"]],
+  "src/api/": [
+    ["errors.ts"],
+    ["calls"],
+    ["locks", "logs"],
+    ["view.ts"],
+    ["database.ts"],
+    ["node"],
+    ["client"],
+    ["sessions"],
+    ["*"],
+  ],
   "src/services/": [["common"], ["keys", "notifications", "monitoring"], ["backup", "orders"], ["*"]],
   "src/redis/": [["resp"], ["rdb"], ["limits.ts"], ["plans"], ["commands"], ["access"], ["calls"], ["scripts"]],
   "src/server/": [["state"], ["monitoring", "calls"], ["commands"], ["connection"], ["http", "warm-up"], ["*"]],
   "src/tools/": [["common"], ["disk", "load", "transfer"], ["replace"]],
   "src/tools/transfer/": [["backup"], ["redis"]],
 };
+
+/** These subfolders count as files of their parent, because they and those files use each other. */
+const WITH_PARENT = /^src\/(executor\/(hosts|lists|tasks)|api\/level)\//;
 
 /** Lower folders that a folder must not know either. */
 const HIDDEN: Readonly<Record<string, readonly string[]>> = {
@@ -63,7 +78,8 @@ const HIDDEN: Readonly<Record<string, readonly string[]>> = {
 function placeOf(path: string, folder: string): { readonly part: string; readonly row: number } {
   const rows = ORDERS[folder] ?? [];
   const [name = "", ...deeper] = path.slice(folder.length).split("/");
-  const part = deeper.length > 0 || rows.flat().includes(name) ? name : "*";
+  const isOwnPart = deeper.length > 0 && (folder === "src/" || !WITH_PARENT.test(path));
+  const part = isOwnPart || rows.flat().includes(name) ? name : "*";
   return { part, row: rows.findIndex((row) => row.includes(part)) };
 }
 
@@ -106,6 +122,8 @@ describe("imports", () => {
     ["redis/plans", "redis/commands", "must not import"],
     ["server/commands", "server/connection", "must not import"],
     ["services/keys", "redis/resp", "must not import"],
+    ["api/calls", "api/node", "must not import"],
+    ["executor/transactions", "executor/hosts", "must not import"],
     ["kv", "node", "must not import"],
     ["tools/disk", "cli", "must not import"],
     ["node", "node/new", "give src/node/new a place"],

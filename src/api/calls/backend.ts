@@ -21,11 +21,15 @@ import type { Unproven } from "../../values/structures/log-batch.ts";
 import type { Attempt, AttemptResult, Withdrawal } from "./lock-steps.ts";
 import type { ExpiresAt, NodeExpiry, SetOptions } from "./arguments.ts";
 import type { BatchExtras, NodeBatchOperation, WrittenBatch } from "./batch.ts";
-import type { HeldFence } from "../node/ranges/deletions.ts";
 import type { NodeStatus } from "./status.ts";
 import type { Versioned } from "./versioned.ts";
 
 export type StructureName = "hash" | "list" | "memberSet" | "sortedSet" | "stream";
+
+export interface HeldFence {
+  readonly key: Key;
+  readonly token: number;
+}
 
 /** The requests that a transaction can make too. There, a write that has a version as its result returns 0. */
 export interface KeyRequests {

@@ -1,23 +1,13 @@
-/** Checks the operations of `node.batch`, and makes one call of the executor from them, which can travel. */
+/** The operations of `batch`: their types, their checks, and the writes that they stand for. */
 import { isUtf8 } from "node:buffer";
-import { PlogError } from "../../base/plog-error.ts";
-import { describeCall, namedError, shownName } from "../errors.ts";
 import { clientBytes, type Key } from "../../base/key.ts";
 import { isOptions, refuseUnknownOptions } from "../../config/known-options.ts";
-import type { Call, Overwrites } from "../../executor/call.ts";
+import type { Overwrites } from "../../executor/call.ts";
 import type { Bytes } from "../../callers/bytes.ts";
 import { isOverwrite } from "../../paxos/outline.ts";
-import type { Keyspace } from "../../values/keyspace.ts";
 import { NO_EXPIRY, type SetOperation } from "../../values/operation.ts";
-import {
-  type BatchOutcome,
-  putOf,
-  runWriteBatch,
-  type WriteBatch,
-  writeOfPut,
-  type WriteType,
-} from "../../values/write-batch.ts";
-import { type Proof, type Unproven, wordsOfAppend } from "../../values/structures/log-batch.ts";
+import { putOf, type WriteBatch, writeOfPut, type WriteType } from "../../values/write-batch.ts";
+import { type Proof, wordsOfAppend } from "../../values/structures/log-batch.ts";
 import { checkedAppend, repeatedIdError, requestName } from "./logs/arguments.ts";
 import type { AppendOptions } from "./logs/types.ts";
 import {
@@ -32,7 +22,6 @@ import {
   valueOf,
   versionOf,
 } from "./arguments.ts";
-import type { ExecutorCalls } from "../node/calls.ts";
 import { type Fields, pairsOf, spanOf, textOf } from "./structures/common.ts";
 import { checkScore } from "./structures/sorted-set.ts";
 
@@ -137,7 +126,7 @@ export function wantsVersions(call: string, options: VersionsOptions | undefined
 }
 
 /** The checked operations of a batch. */
-class CheckedBatch {
+export class CheckedBatch {
   readonly checks: [Key, number][] = [];
   /** The key of each write. */
   readonly keys: Key[] = [];
@@ -225,87 +214,8 @@ class CheckedBatch {
   }
 }
 
-/** Null: a check did not hold. */
-export async function writeBatch(
-  calls: ExecutorCalls,
-  operations: readonly NodeBatchOperation[],
-  { versions, extras }: { readonly versions: boolean; readonly extras?: BatchExtras | undefined },
-): Promise<WrittenBatch | Unproven | null> {
-  const batch = new CheckedBatch(extras);
-  const maxValueBytes = calls.host.maxValueBytes();
-  let at = 0;
-  try {
-    for (const operation of operations) {
-      batch.add(operation, maxValueBytes, versions);
-      at++;
-    }
-  } catch (error) {
-    throw wrongOperation(error, operations, at);
-  }
-  const call = new BatchCall(batch, versions);
-  try {
-    const result = await calls.run(call, () => call.prepare(calls.host.nowMs));
-    if (result === false) return null;
-    if (result !== true && "epochs" in result) return result;
-    const strings = batch.strings();
-    if (result === true) return { versions: [], strings };
-    return "numbers" in result
-      ? { versions: [], strings, numbers: result.numbers }
-      : { versions: [...result], strings };
-  } catch (error) {
-    const { thrownAt } = call;
-    const isOfCluster = error instanceof PlogError && (error.retryable || error.code === "UNKNOWN");
-    throw thrownAt === null || isOfCluster ? error : namedError(error, thrownAt[0], shownName(thrownAt[1]));
-  }
-}
-
-class BatchCall implements Call<BatchOutcome> {
-  readonly access = "write";
-  readonly hasDistinctKeys = true;
-  readonly keys: readonly Key[];
-  readonly bytes: number;
-  overwrites: (() => Overwrites<true>) | undefined;
-  /** The write at which the last run has failed. */
-  thrownAt: readonly [type: string, key: Key] | null = null;
-  readonly #batch: CheckedBatch;
-
-  constructor(batch: CheckedBatch, showsVersions: boolean) {
-    const keys = new Set(batch.keys);
-    for (const [key] of batch.checks) keys.add(key);
-    this.keys = [...keys];
-    this.bytes = showsVersions ? 2 * batch.bytes : batch.bytes;
-    this.#batch = batch;
-  }
-
-  prepare(nowMs: () => number): void {
-    this.#batch.setTimes(nowMs);
-    const overwrites = this.#batch.overwrites();
-    this.overwrites = overwrites === null ? undefined : () => overwrites;
-  }
-
-  run(keyspace: Keyspace): BatchOutcome {
-    this.thrownAt = null;
-    return runWriteBatch(this.pack(), keyspace, (type, key) => {
-      this.thrownAt = [type === "put-for" ? "put" : type, key];
-    });
-  }
-
-  pack(): WriteBatch {
-    return this.#batch.pack();
-  }
-}
-
 function expiryIn({ type: _type, key: _key, ...when }: Extract<PartOperation, { type: "expire" }>): Expiry {
   return newExpiryOf(when);
-}
-
-/** Names the operation whose check has thrown `error`. */
-function wrongOperation(error: unknown, operations: readonly NodeBatchOperation[], at: number): unknown {
-  const { type, key }: { type?: unknown; key?: unknown } = operations[at] ?? {};
-  const name = typeof key === "string" || key instanceof Uint8Array ? key : undefined;
-  if (error instanceof PlogError) return namedError(error, String(type), name);
-  if (error instanceof Error) error.message += ` (${describeCall(`operations[${at}]`, name)})`;
-  return error;
 }
 
 /** Throws a TypeError for a wrong operation. */

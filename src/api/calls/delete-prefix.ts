@@ -7,8 +7,7 @@ import { RANKS } from "../../values/key-lists.ts";
 import { checkOptions, invalid, keyOf } from "./arguments.ts";
 import { commandOfOperation, type Fence } from "./batch.ts";
 import type { Pages } from "./keys.ts";
-import { allWrites, type HeldFence } from "../node/ranges/deletions.ts";
-import type { Ask, Backend } from "./backend.ts";
+import type { Ask, Backend, HeldFence } from "./backend.ts";
 
 const NEEDS_UPGRADE = `a fence needs ${releasesWith(PROTOCOL_19)} at all nodes; upgrade them`;
 /** A node begins each request with a small batch, so a step takes pages until it has this many keys, or names of this size. */
@@ -81,4 +80,12 @@ export async function deleteAll(
     const text = `deletePrefix has stopped after ${outcome === "unknown" ? `at least ${count}` : 0} keys: ${error.message}`;
     throw new PlogError(error.code, text, outcome, error);
   }
+}
+
+/** Waits for all of them. Of their errors, it prefers one with an unknown outcome. */
+export async function allWrites(writes: readonly Promise<unknown>[]): Promise<void> {
+  const results = await Promise.allSettled(writes);
+  const errors = results.flatMap((result): unknown => (result.status === "rejected" ? result.reason : []));
+  if (errors.length > 0)
+    throw errors.find((error) => error instanceof PlogError && error.outcome === "unknown") ?? errors[0];
 }

@@ -13,7 +13,7 @@ import { operationOf, type RequestName, ruleOf } from "../calls/rules.ts";
 import { lockAnswers } from "./lock-answers.ts";
 import { logAnswers } from "../logs/answers.ts";
 import { deltaOf, newExpiryOf, setOptionsOf, signalOf, valueOf, versionOf } from "../calls/arguments.ts";
-import { writeBatch } from "../calls/batch.ts";
+import { writeBatch } from "./batch-call.ts";
 import { ExecutorCalls } from "./calls.ts";
 import { comparedExpiry, sharedAnswers } from "./key-answers.ts";
 import { Lifetime } from "./lifetime.ts";

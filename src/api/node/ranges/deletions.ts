@@ -3,6 +3,8 @@ import type { Key } from "../../../base/key.ts";
 import { PlogError, type PlogErrorCode } from "../../../base/plog-error.ts";
 import type { Keyspace } from "../../../values/keyspace.ts";
 import { tokenAt } from "../../../values/lock-value.ts";
+import type { HeldFence } from "../../calls/backend.ts";
+import { allWrites } from "../../calls/delete-prefix.ts";
 import type { ExecutorCalls } from "../calls.ts";
 import type { SingleKeys } from "../single-keys.ts";
 
@@ -12,19 +14,6 @@ const BATCH_KEYS = { least: 16, most: 1024 } as const;
 const MOST_BATCH_BYTES = 1 << 20;
 /** A single deletion needs no space, no claim, and no readable value. */
 const OF_BATCHES: readonly PlogErrorCode[] = ["TOO_LARGE", "DISKFULL", "OOM", "CORRUPT", "BUSY"];
-
-export interface HeldFence {
-  readonly key: Key;
-  readonly token: number;
-}
-
-/** Waits for all of them. Of their errors, it prefers one with an unknown outcome. */
-export async function allWrites(writes: readonly Promise<unknown>[]): Promise<void> {
-  const results = await Promise.allSettled(writes);
-  const errors = results.flatMap((result): unknown => (result.status === "rejected" ? result.reason : []));
-  if (errors.length > 0)
-    throw errors.find((error) => error instanceof PlogError && error.outcome === "unknown") ?? errors[0];
-}
 
 export class Deletion {
   readonly #calls: ExecutorCalls;
