@@ -66,14 +66,14 @@ export class BatchQueue {
   }
 
   /** Removes and returns all batches that can begin. Small calls can share one without a common key (C55), or wait to do so (C56). */
-  takeBatches(isInWave: boolean): Batch[] {
+  takeBatches(awaitsWave: ((job: Job) => boolean) | null): Batch[] {
     const candidates = this.#candidates;
     this.#candidates = new Set();
     const batches: Batch[] = [];
     const open: Batch[] = [];
     for (const job of candidates) {
       if (!this.#isNext(job, null)) continue;
-      if (isInWave && isSmall(job)) {
+      if (awaitsWave?.(job) === true) {
         this.#postponed.push(job);
         continue;
       }
@@ -175,8 +175,8 @@ export class BatchQueue {
 }
 
 /** Other calls like it would fit into its commit. */
-export function isSmall(job: Job): boolean {
-  return isGathered(job) || (job.jointGroups !== null && !job.isAlone && job.keys.length <= SHARED_ROUND.keys);
+export function isSmall({ jointGroups, keys, isAlone }: Job): boolean {
+  return jointGroups !== null && !isAlone && keys.length <= SHARED_ROUND.keys;
 }
 
 /** It has come to this host in order to share a larger commit (H7). */
@@ -186,9 +186,10 @@ export function isGathered({ mayGather, isHot, jointGroups, isAlone }: Job): boo
 
 /**
  * A job that needs a run would make overwrites need one too. Those wait only briefly for a share, so they need only the same
- * deciding group (C56).
+ * deciding group (C56). Gathered jobs keep to themselves, because their commits are large (H7).
  */
 function areAlike(a: Job, b: Job): boolean {
+  if (isGathered(a) || isGathered(b)) return isGathered(a) && isGathered(b) && haveSameGroups(a, b);
   const overwrites = a.call.overwrites !== undefined;
   if (overwrites !== (b.call.overwrites !== undefined)) return false;
   return overwrites ? a.jointGroups?.at(-1) === b.jointGroups?.at(-1) : haveSameGroups(a, b);

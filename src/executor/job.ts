@@ -77,7 +77,7 @@ export class Job implements CallHandle {
   mayBeHandedOver = false;
   /** Others use its keys too. So it queues with them, even if it only reads. */
   isHot = false;
-  /** It writes many keys in several groups, where writes are slow. At a host, it shares its commit with others of its kind (H7). */
+  /** It overwrites many keys in several groups, where writes are slow. At a host, it shares its commit with others of its kind (H7). */
   mayGather = false;
   /** Its present attempt, or its trip to a host. */
   attempt: Errand | null = null;

@@ -126,7 +126,7 @@ export const MOST_BYTES_BY_SHARES = 1 << 20;
  * Large writes gather at one host (H7). A share has waited if it takes more than `usualFactor` times as long as its decision.
  * It counts up to `mostFactor`, so that one stall is not enough. A node then sends `firstKeys` keys, and `keysForMeeting`
  * more for each one that meets a call of another node, up to `mostKeys`. It stops `lastingTicks` after its last such call, or
- * for `pauseTicks` when these keys are used up. A batch has at most `bytes`.
+ * for `pauseTicks` when these keys are used up. A batch has at most `bytes` of arguments, and `oldBytes` of loaded values.
  */
 export const GATHERING = {
   usualFactor: 2,
@@ -137,6 +137,7 @@ export const GATHERING = {
   lastingTicks: 2000,
   pauseTicks: { least: 500, most: 64_000 },
   bytes: 256 << 10,
+  oldBytes: 512 << 10,
 } as const;
 
 /** Calls without a common key share a commit up to this size. A larger one would meet more conflicts (C55, C56). */

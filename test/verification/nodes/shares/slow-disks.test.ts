@@ -120,9 +120,9 @@ function withLargeWriters(keys: number) {
     const streams = scene.hosts.map(({ id }) => new Stream(scene, id, next));
     const totalOf = (name: "callsSent" | "committed"): number =>
       scene.hosts.reduce((sum, { id }) => sum + scene.node(id).commits.figures[name], 0);
-    scene.run(1500);
+    scene.run(2500);
     const before = { sent: totalOf("callsSent"), commits: totalOf("committed"), calls };
-    scene.run(400);
+    scene.run(500);
     expect(streams.flatMap(({ errors }) => errors)).toEqual([]);
     return {
       sent: totalOf("callsSent") - before.sent,
@@ -133,13 +133,13 @@ function withLargeWriters(keys: number) {
   return onHdds(play, { tuning: { commits: { sharedKeys: 16 } } });
 }
 
-it("large writes that often have a common key gather at one node, and share its commits (H7)", () => {
+it("large writes that often have a common key gather at one node, and share its commits (H7)", { tags: "slow" }, () => {
   const { sent, commits, calls } = withLargeWriters(3000);
   expect(sent).toBeGreaterThan(calls / 2);
   expect(calls).toBeGreaterThan(2 * commits);
 });
 
-it("large writes on different keys stay at their nodes, apart from trials", () => {
+it("large writes on different keys stay at their nodes, apart from trials", { tags: "slow" }, () => {
   const { sent, calls } = withLargeWriters(1e9);
   expect(calls).toBeGreaterThan(30);
   expect(sent).toBeLessThan(calls / 4);
