@@ -4,6 +4,7 @@ import type { Clock } from "../base/clock.ts";
 import type { Key } from "../base/key.ts";
 import type { KeyState } from "../values/content.ts";
 import { ageOf } from "./attempt-claims.ts";
+import { isGathered } from "./batch-queue.ts";
 import { STALLED, UNDECIDED } from "./call.ts";
 import type { Steps } from "./deadlines.ts";
 import { hasPages } from "./guesses.ts";
@@ -64,6 +65,7 @@ export class AttemptCommit {
       hasLists: guard !== undefined,
       allowsChecks: guard?.allowsChecks === true,
       hasGuests: jobs.some((job, at) => guestToAsk(job, run, at) !== null),
+      isGathered: jobs.every(isGathered),
       isDeclined,
     };
     const choice = this.#parts.commits.chooseWay(commit);

@@ -87,6 +87,9 @@ export const MAX_LARGE_CLAIMS = 256;
 
 // ---- the way of a commit (G9)
 
+/** The check of a key that was only read costs about this part of an intent and its resolution. */
+export const READ_IN_CHANGES = 1 / 4;
+
 /** A slow disk counts as quick again below this part of `slowFlushUs`. */
 export const QUICK_AGAIN_SHARE = 3 / 4;
 

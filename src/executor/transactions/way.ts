@@ -4,7 +4,7 @@
  */
 import type { Key } from "../../base/key.ts";
 import type { NewPage } from "../../values/structures/tree.ts";
-import { BYTES_PER_KEY, MOST_BYTES_BY_SHARES, PAGE_BYTES_BESIDE, SLOW_FACTOR } from "../tuning.ts";
+import { BYTES_PER_KEY, MOST_BYTES_BY_SHARES, PAGE_BYTES_BESIDE, READ_IN_CHANGES, SLOW_FACTOR } from "../tuning.ts";
 import type { Branch, Change, Choice, CommitFacts, Obstacle, Reason, Way } from "./commits.ts";
 import type { Conditions } from "./conditions.ts";
 import { LENGTH_BYTES } from "./hidden-keys.ts";
@@ -79,8 +79,9 @@ function keysOf(branches: readonly Branch[]): Key[] {
   return branches.map(({ key }) => key);
 }
 
-function changesIn({ branches }: CommitFacts): number {
-  return sumOf(branches, (one) => Number(isChange(one)));
+/** The cost of its intents, in changed keys. */
+function changesIn({ branches, isGathered }: CommitFacts): number {
+  return isGathered === true ? Infinity : sumOf(branches, (one) => (isChange(one) ? 1 : READ_IN_CHANGES));
 }
 
 function obstacleIn({ branches, pages, hasLists, isDeclined }: CommitFacts): Obstacle | null {

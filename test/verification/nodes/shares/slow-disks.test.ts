@@ -67,6 +67,24 @@ it("a large commit takes shares at an idle node", () => {
   });
 });
 
+it("a transaction with few writes and many reads counts as large", () => {
+  onHdds((scene) => {
+    const pipeline = (reads: number): Words[] => [
+      ...keysOf(reads, "read").map((key) => ["GET", key]),
+      ...keysOf(40, `written${reads}-`).map((key) => ["SET", key, "v"]),
+    ];
+    const commit = (reads: number): void => {
+      scene
+        .server("n1")
+        .connect(() => undefined)
+        .sendAtOnce([["MULTI"], ...pipeline(reads), ["EXEC"]]);
+      scene.run(300);
+    };
+    expect(Object.keys(waysDuring(scene, () => commit(2)))).toEqual(["staged, slow-writes"]);
+    expect(Object.keys(waysDuring(scene, () => commit(96)))).toEqual(["shares, large"]);
+  });
+});
+
 it("with CPU time to spare, GET and SET on a shared connection keep the rate of staged commits", () => {
   const repliesWith = (jointCommits: boolean): number =>
     onHdds(
