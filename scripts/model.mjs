@@ -11,7 +11,7 @@ import { hasCommand, root, secondsSince } from "./steps.mjs";
 
 const command = npmScript("model", "Searches the Spin models of the protocol.")
   .option("--sample", "search only the first scope of each model")
-  .option("--only <models...>", "search only these models, such as rounds")
+  .option("--only <models...>", "search only these models, such as joint")
   .option("--scope <name>", "search only this scope or mutant")
   .option("--list", "print the names of the scopes or mutants")
   .option("--hashes", "print for each name a hash of its model and of this script, as JSON")
