@@ -229,7 +229,7 @@ export interface KeyInstance {
   newInRange: number;
   /** The entry at this position had rested when it was loaded, so the next one does not carry its requests on (P14). */
   restedPosition: number;
-  /** The records on disk are damaged. The next record replaces them all (P30). */
+  /** The records on disk are damaged (P30), or void and above the log (F14). The next record replaces them all. */
   damaged: boolean;
   /** Set while this replica gets its vote for the key back (P31). */
   restore: Restore | null;
@@ -307,8 +307,8 @@ export interface Restore {
 }
 
 /**
- * Creates a key instance from the PLog that was loaded from the disk. `damaged`: the records are damaged, and the PLog
- * is that of a learner.
+ * Creates a key instance from the PLog that was loaded from the disk. `damaged`: the records are of no use, and the
+ * PLog is that of a learner.
  */
 export function newKeyInstance(key: Key, plog: PLog, damaged = false): KeyInstance {
   return {

@@ -164,7 +164,9 @@ export class Loader {
       return;
     }
     if (this.#waiting.size > 0) this.#waiting.delete(key);
-    const instance = newKeyInstance(key, outcome.plog, outcome.kind === "damaged");
+    // A void record can lie above the log of its learner, and would stay the newest one (F14).
+    const isAboveLog = records.slots > 0 && newestRecord(records).position > outcome.plog.chosen.position + 1;
+    const instance = newKeyInstance(key, outcome.plog, outcome.kind === "damaged" || isAboveLog);
     instance.restedPosition = restedPositionOf(records, context.restedLsn);
     if (!context.space.hasEnough && records.slots === 0 && !records.corrupt && isDataKey(key))
       instance.newInRange = range;

@@ -9,6 +9,7 @@ import type { NodeStats } from "../../../src/replica/service.ts";
 import type { SimulatedCluster } from "../../verification/group/cluster.ts";
 import { emptyLoadedKey } from "../../../src/storage/loaded-key.ts";
 import { MEDIA } from "../../verification/swarm/engine-medium.ts";
+import { DELETE, Scene, sceneKey } from "../../verification/swarm/mutants/scene.ts";
 import {
   answered,
   breakRecords,
@@ -344,6 +345,36 @@ describe("a replica on an old copy of its disk", () => {
     isEnough = true;
     expect(runUntil(cluster, 5000, () => statsOf(cluster, 2).mode === "voter")).toBe(true);
     expect(viewsOf(cluster, key, 2)[2]).toMatchObject({ votes: true });
+  });
+
+  it("keeps the vote for a collected key, for which only the copy has a record above the horizon (F14)", () => {
+    const scene = new Scene(1, { collects: true, passSeconds: 0.5 });
+    const [{ cluster }, key] = [scene, sceneKey("k")];
+    scene.write(0, key, set("x"));
+    scene.write(0, key, DELETE);
+    scene.awaitForgotten(key);
+    const before = memoryDisk(cluster, 2).copy();
+    scene.isolate(2, true);
+    scene.tryWrite(2, key, set("y"));
+    cluster.run(100);
+    expect(heldBy(cluster, 2, key).top).toBeGreaterThan(2);
+    const copy = memoryDisk(cluster, 2).copy();
+    cluster.kill(2);
+    cluster.run(3000); // what it has sent is lost with its connections
+    scene.isolate(2, false);
+    cluster.disks[2] = before;
+    restart(cluster, 2);
+    for (const other of keysOf(30)) write(cluster, 0, other, set("v"));
+    cluster.run(1500); // the peers store its watermark
+    cluster.kill(2);
+    cluster.disks[2] = copy;
+    restart(cluster, 2);
+    const isRestored = (): boolean => statsOf(cluster, 2).keysRestored > 30 && statsOf(cluster, 2).mode === "voter";
+    expect(runUntil(cluster, 5000, isRestored)).toBe(true);
+    cluster.kill(2);
+    restart(cluster, 2);
+    cluster.kill(1);
+    expect(write(cluster, 0, key, set("z"))).toMatchObject({ status: "ok" });
   });
 });
 
