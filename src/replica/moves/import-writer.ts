@@ -39,11 +39,11 @@ export class ImportWriter {
   }
 
   /** See CopyHost in replica/moves/slot-copy.ts. */
-  write(given: readonly KeyEntry[], dropped: readonly Key[], done: () => void, areNew = false): boolean {
+  write(given: readonly KeyEntry[], dropped: readonly Key[], done: () => void, areNew = false): readonly KeyEntry[] {
     const { store, turns, context, ranges } = this.#parts;
     const entries = given.filter(({ key, entry }) => !ranges.databases.isFlushed(key, entry.position));
     // Another node's store may take larger values than this one.
-    if (entries.some(({ entry }) => entry.bytes.length > context.maxEntryBytes)) return false;
+    if (entries.some(({ entry }) => entry.bytes.length > context.maxEntryBytes)) return entries;
     let left = 1;
     const end = (): void => {
       if (--left === 0) done();
@@ -54,7 +54,7 @@ export class ImportWriter {
     };
     for (let from = 0; from < entries.length;) {
       // The store accepts the next batch at once only while it is not low on space (D12).
-      if (store.isOutOfSpace() || store.isLowOnSpace() || isShortOfMemory(store.memory)) return false;
+      if (store.isOutOfSpace() || store.isLowOnSpace() || isShortOfMemory(store.memory)) return entries.slice(from);
       let [to, bytes] = [from, 0];
       while (to < entries.length && (to === from || bytes < turns.maxBatchBytes)) bytes += sizeOf(entries[to++]);
       if (to > from + 1 && bytes > turns.maxBatchBytes) to--;
@@ -69,7 +69,7 @@ export class ImportWriter {
     }
     // `done` must not be called during this call, even if there is nothing to wait for.
     turns.afterTurn(end);
-    return true;
+    return [];
   }
 
   #submit(put: () => void, done: () => void): void {

@@ -59,9 +59,10 @@ export interface CopyHost {
   digestOf(slots: SlotInterval, token: number): string | null;
   /**
    * Stores `entries` as chosen, in place of all records of their keys, and deletes the records of the keys in
-   * `dropped`. Calls `done` when that is durable. Returns false if there is no space. `areNew`: no entry's key has a record.
+   * `dropped`. Returns the entries that have found no space. If there is none, calls `done` when all is durable.
+   * `areNew`: no entry's key has a record.
    */
-  write(entries: readonly KeyEntry[], dropped: readonly Key[], done: () => void, areNew: boolean): boolean;
+  write(entries: readonly KeyEntry[], dropped: readonly Key[], done: () => void, areNew: boolean): readonly KeyEntry[];
   /** True if this replica has lost all state and was not restored yet (P31). */
   hasOpenLoss(): boolean;
   /** True while this replica has a write that is not durable yet, in any of the slots that it is importing. */
@@ -103,8 +104,6 @@ interface Round {
    * deleted. Null before that list.
    */
   isFirstCopy: boolean | null;
-  /** A write was refused, perhaps in part. */
-  hasRewrites: boolean;
   /** All keys that the source has listed, unless this is a first copy. */
   readonly seen: Set<Key>;
   /** Keys that the source does not hold, and that are still to be deleted. */
@@ -239,7 +238,6 @@ export class SlotCopy {
       repeats: 0,
       unsent: 0,
       isFirstCopy: null,
-      hasRewrites: false,
       seen: new Set(),
       gone: [],
       wanted: [],
@@ -368,12 +366,14 @@ export class SlotCopy {
       this.#giveUp(); // this source must send all that it has listed
       return;
     }
-    if (this.#tick < this.#waitTick || !this.#write(usable, [], round.isFirstCopy === true && !round.hasRewrites)) {
-      round.hasRewrites = true;
-      round.wanted.unshift(...sent.keys);
+    round.isFinal &&= isAsListed;
+    const refused = this.#tick < this.#waitTick ? usable : this.#write(usable, [], round.isFirstCopy === true);
+    if (refused.length > 0) {
+      // Only these are asked for again. A small store may never have space for a whole page at once.
+      const keys = new Set(refused.map(({ key }) => key));
+      round.wanted.unshift(...sent.keys.filter(({ key }) => keys.has(key)), ...rest);
       return;
     }
-    round.isFinal &&= isAsListed;
     // A large answer comes in parts, and the rest is asked for again. An empty answer means that the source has changed
     // since it listed the keys.
     if (usable.length === 0) {
@@ -383,14 +383,15 @@ export class SlotCopy {
     this.#ask(round);
   }
 
-  /** The round continues when the records are durable. False: there is no space, and the round asks again later. */
-  #write(entries: readonly KeyEntry[], dropped: readonly Key[], areNew = false): boolean {
-    if (entries.length === 0 && dropped.length === 0) return true;
+  /** The round continues when the records are durable, or after a pause if this returns entries that found no space. */
+  #write(entries: readonly KeyEntry[], dropped: readonly Key[], areNew = false): readonly KeyEntry[] {
+    if (entries.length === 0 && dropped.length === 0) return [];
     assert(!this.#isOver, "a copy writes nothing after its import or its end");
-    const isWritten = this.#host.write(entries, dropped, () => this.beat(this.#tick), areNew);
-    if (!isWritten) this.#waitTick = this.#tick + this.#fullTicks;
-    this.#fullTicks = isWritten ? FIRST_FULL_TICKS : Math.min(MAX_FULL_TICKS, this.#fullTicks * 2);
-    return isWritten;
+    const refused = this.#host.write(entries, dropped, () => this.beat(this.#tick), areNew);
+    if (refused.length > 0) this.#waitTick = this.#tick + this.#fullTicks;
+    const isFull = refused.length > 0 && refused.length === entries.length;
+    this.#fullTicks = isFull ? Math.min(MAX_FULL_TICKS, this.#fullTicks * 2) : FIRST_FULL_TICKS;
+    return refused;
   }
 
   #end(round: Round): void {
@@ -434,7 +435,8 @@ export class SlotCopy {
     const some = gone.slice(Math.max(0, gone.length - most));
     const held = this.#host.held(some);
     const dropped = some.filter((_, i) => (held[i] ?? null) !== null);
-    if (this.#write([], dropped)) gone.length -= some.length;
+    this.#write([], dropped);
+    gone.length -= some.length;
     return dropped.length === 0 && gone.length === 0 && round.uncleanSlot > this.slots.last;
   }
 

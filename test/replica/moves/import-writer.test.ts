@@ -21,7 +21,7 @@ it("refuses an entry that is larger than the store takes, and all while there is
     turns: { putApart, maxBatchBytes: 1 << 20, afterTurn: () => undefined },
     ranges: { saves: { add: () => undefined }, databases: { isFlushed: () => false } },
   } as unknown as ImportWriterParts);
-  const write = (bytes: number): boolean => writer.write([entryOf(bytes)], [], () => undefined);
+  const write = (bytes: number): boolean => writer.write([entryOf(bytes)], [], () => undefined).length === 0;
   expect(write(2000)).toBe(false);
   isFull = true;
   expect(write(100)).toBe(false);
@@ -32,4 +32,16 @@ it("refuses an entry that is larger than the store takes, and all while there is
   memory.level = "low";
   expect(write(100)).toBe(true);
   expect(putApart).toHaveBeenCalledOnce();
+});
+
+it("returns only the entries behind the last batch that has found space", () => {
+  const putApart = vi.fn(() => 1);
+  const writer = new ImportWriter({
+    context: { maxEntryBytes: 1000 },
+    store: { isOutOfSpace: () => false, isLowOnSpace: () => putApart.mock.calls.length === 2, memory: {} },
+    turns: { putApart, maxBatchBytes: 1000 },
+    ranges: { saves: { add: () => undefined }, databases: { isFlushed: () => false } },
+  } as unknown as ImportWriterParts);
+  const entries = [600, 601, 602, 603].map(entryOf);
+  expect(writer.write(entries, [], () => undefined)).toEqual(entries.slice(2));
 });

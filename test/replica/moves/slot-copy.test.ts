@@ -97,14 +97,14 @@ class Copier implements CopyHost {
     dropped: readonly Key[],
     done: () => void,
     areNew: boolean,
-  ): boolean {
+  ): readonly { key: Key; entry: Entry }[] {
     if (areNew) expect(entries.filter((one) => this.records.has(one.key))).toEqual([]);
-    const fits = this.refusals-- <= 0;
+    const fits = this.refusals-- <= 0 || entries.length <= 1;
     for (const one of entries.slice(0, fits ? undefined : 1)) this.records.set(one.key, one.entry);
-    if (!fits) return false;
+    if (!fits) return entries.slice(1);
     for (const one of dropped) this.records.delete(one);
     this.#unsaved.push(done);
-    return true;
+    return [];
   }
 
   import(horizons: readonly SlotHorizon[]): void {
@@ -159,6 +159,14 @@ describe("a range that stays closed", () => {
     copier.refusals = 1;
     copier.follow({});
     copier.runUntil(() => copier.copy.digest === digestOf(two));
+  });
+
+  it("is copied whole into a store that never has space for a whole page at once", () => {
+    const many: Records = new Map(Array.from({ length: 20 }, (_, at) => [userKey(`k${at}`), entry(1, `v${at}`)]));
+    const copier = new Copier([many, many, many]);
+    copier.refusals = Infinity;
+    copier.follow({});
+    copier.runUntil(() => copier.copy.digest === digestOf(many));
   });
 
   it("is copied with several pages on their way to the disk", () => {

@@ -57,9 +57,9 @@ function walkMeetsImports(scene: NodesScene): () => void {
       onHorizon(database, inMemory);
     }),
     around(ImportWriter, "write", (write, given) => {
-      const isWritten = write(...given);
+      const refused = write(...given);
       walkOver(given[0].map(({ key }) => key));
-      return isWritten;
+      return refused;
     }),
   )();
 }
