@@ -20,7 +20,7 @@ import type { FaultKind } from "../../../src/sim/fault-kinds.ts";
 import type { Plan } from "./plan.ts";
 
 interface StruckNode {
-  stats(): Pick<NodeStats, "mode" | "restoring" | "corruptKeys" | "loss" | "lossAll" | "incarnation">;
+  stats(): Pick<NodeStats, "mode" | "restoring" | "corruptKeys" | "loss" | "lossAll" | "incarnation" | "peers">;
 }
 
 /** The replicas of one group, or whole nodes, by their numbers. */
@@ -353,8 +353,8 @@ export class DiskStrikes {
       return;
     }
     this.#arena.alone((done) => {
-      // Detection needs peers that know the disk's present watermark (P29). So all replicas must run for a while first.
-      // If one does not, or restarts, this fault is skipped.
+      // Detection needs peers that know the disk's present watermark (P29). So all replicas must be connected for a while first.
+      // If one is not, or restarts, this fault is skipped.
       const before = this.#watermarkOf(victim);
       const incarnations = this.#incarnations();
       this.#arena.later(WAIT_US, () => {
@@ -399,10 +399,13 @@ export class DiskStrikes {
     return { last: stats?.loss ?? 0, all: stats?.lossAll ?? 0 };
   }
 
-  /** The incarnation of each replica; 0 = it does not serve. */
+  /** The incarnation of each replica; 0 = it does not serve, or has no peer that could know its watermark. */
   #incarnations(): number[] {
     const { cluster, plan } = this.#arena;
-    return Array.from({ length: plan.replicas }, (_, replica) => cluster.node(replica)?.stats().incarnation ?? 0);
+    return Array.from({ length: plan.replicas }, (_, replica) => {
+      const { incarnation = 0, peers = [] } = cluster.node(replica)?.stats() ?? {};
+      return peers.some(({ state }) => state === "connected") ? incarnation : 0;
+    });
   }
 
   #watermarkOf(victim: ReplicaId): number {
