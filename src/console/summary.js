@@ -12,8 +12,10 @@ export function summaryOf(cluster) {
   if (slots.served < slots.total) return { tone: "bad", text: `${votes}; not all keys can be served.` };
   const reports = cluster.nodes.flatMap(({ report }) => report ?? []);
   const full = reports.filter(({ space, memory }) => space.level === "full" || memory.keys?.level === "full").length;
-  if (full > 0)
-    return { tone: "bad", text: `${votes}; writes are refused, because ${plural(full, "node is", "nodes are")} full.` };
+  if (full > 0) {
+    const refusal = 2 * full > reports.length ? "writes are refused" : "writes can be refused";
+    return { tone: "bad", text: `${votes}; ${refusal}, because ${plural(full, "node is", "nodes are")} full.` };
+  }
   if (severities.includes("critical")) return { tone: "bad", text: `${votes}; some requests can fail.` };
   if (reports.some(({ space }) => space.level === "hard"))
     return { tone: "warn", text: `${votes}; writes wait for free space.` };

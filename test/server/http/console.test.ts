@@ -573,7 +573,7 @@ describe("what needs attention", () => {
     };
     expect([atLevel("hard"), atLevel("full")]).toEqual([
       { tone: "warn", text: "All 3 nodes vote; writes wait for free space." },
-      { tone: "bad", text: "All 3 nodes vote; writes are refused, because 1 node is full." },
+      { tone: "bad", text: "All 3 nodes vote; writes can be refused, because 1 node is full." },
     ]);
     const problems = [{ kind: "diverged", severity: "critical", text: "", remedy: "" } as const];
     expect(summaryOf({ ...healthy, problems })).toEqual({
