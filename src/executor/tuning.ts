@@ -128,8 +128,9 @@ export const MOST_BYTES_BY_SHARES = 1 << 20;
 /**
  * Large writes gather at one host (H7). A share has waited if it takes more than `usualFactor` times as long as its decision.
  * It counts up to `mostFactor`, so that one stall is not enough. A node then sends `firstKeys` keys, and `keysForMeeting`
- * more for each one that meets a call of another node, up to `mostKeys`. It stops `lastingTicks` after its last such call, or
- * for `pauseTicks` when these keys are used up. A batch has at most `bytes` of arguments, and `oldBytes` of loaded values.
+ * more for each one that meets a call of another node, up to `mostKeys` or the keys of `mostCalls` calls. It stops `lastingTicks`
+ * after its last such call, or for `pauseTicks` when these keys are used up. A batch has at most `bytes` of arguments, and
+ * `oldBytes` of loaded values.
  */
 export const GATHERING = {
   usualFactor: 2,
@@ -137,7 +138,8 @@ export const GATHERING = {
   firstKeys: 2048,
   keysForMeeting: 256,
   mostKeys: 8192,
-  lastingTicks: 2000,
+  mostCalls: 128,
+  lastingTicks: 10_000,
   pauseTicks: { least: 500, most: 64_000 },
   bytes: 256 << 10,
   oldBytes: 512 << 10,

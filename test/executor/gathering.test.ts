@@ -36,3 +36,12 @@ it("sends few calls if its shares keep seeming to wait, although no keys meet", 
   expect(sent).toBeGreaterThan(100);
   expect(sent).toBeLessThan(30_000 / 100);
 });
+
+it("stops soon for a lone caller of small writes, however often large ones have met before", () => {
+  const gathering = new Gathering();
+  gathering.onTakingTurns(0);
+  const tick = send(gathering, 0, 100, 5);
+  let calls = 0;
+  for (; gathering.isOn(tick); calls++) gathering.onHosted(8, 0, tick);
+  expect(calls).toBeLessThanOrEqual(GATHERING.mostCalls + 1);
+});

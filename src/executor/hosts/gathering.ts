@@ -26,8 +26,10 @@ export class Gathering {
   /** A host has run such a call, and calls of other nodes have used `met` of its keys too. */
   onHosted(keys: number, met: number, tick: number): void {
     if (!this.isOn(tick)) return;
-    this.#keysLeft = Math.min(GATHERING.mostKeys, this.#keysLeft - keys + met * GATHERING.keysForMeeting);
-    if (this.#keysLeft === GATHERING.mostKeys) this.#pauseTicks = GATHERING.pauseTicks.least;
+    const mostKeys = Math.min(GATHERING.mostKeys, keys * GATHERING.mostCalls);
+    const keysLeft = this.#keysLeft - keys + met * GATHERING.keysForMeeting;
+    this.#keysLeft = Math.min(mostKeys, keysLeft);
+    if (met > 0 && keysLeft >= mostKeys) this.#pauseTicks = GATHERING.pauseTicks.least;
     if (this.#keysLeft > 0) {
       this.#untilTick = tick + GATHERING.lastingTicks;
       return;
