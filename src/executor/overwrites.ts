@@ -9,6 +9,7 @@ import { evaluate } from "../values/evaluate.ts";
 import { type LiveValue, NO_EXPIRY } from "../values/operation.ts";
 import { ageOf } from "./attempt-claims.ts";
 import { type CommitParts, mayDecide } from "./attempt-commit.ts";
+import { isGathered } from "./batch-queue.ts";
 import { type Overwrites, STALLED, UNDECIDED } from "./call.ts";
 import type { Steps } from "./deadlines.ts";
 import { NO_BYTES } from "./draft.ts";
@@ -56,7 +57,8 @@ export class OverwriteCommit {
       this.#indexes = new Map();
     const valueBytes = bytesForEachGet(this.#calls.map(({ overwrites }) => overwrites));
     const arePlain = this.#calls.every(({ overwrites, gets }) => this.#add(overwrites, gets, valueBytes));
-    const choice = arePlain ? this.#parts.commits.chooseWay({ ...PLAIN, branches: this.#branches }) : null;
+    const commit = { ...PLAIN, branches: this.#branches, isGathered: this.#jobs.every(isGathered) };
+    const choice = arePlain ? this.#parts.commits.chooseWay(commit) : null;
     return choice !== null && isJoint(choice) ? choice : null;
   }
 

@@ -129,8 +129,8 @@ export const MOST_BYTES_BY_SHARES = 1 << 20;
  * Large writes gather at one host (H7). A share has waited if it takes more than `usualFactor` times as long as its decision.
  * It counts up to `mostFactor`, so that one stall is not enough. A node then sends `firstKeys` keys, and `keysForMeeting`
  * more for each one that meets a call of another node, up to `mostKeys` or the keys of `mostCalls` calls. It stops `lastingTicks`
- * after its last such call, or for `pauseTicks` when these keys are used up. A batch has at most `bytes` of arguments, and
- * `oldBytes` of loaded values.
+ * after its last such call, or after `firstTicks` without one. When the keys are used up, it stops for `pauseTicks`, which grow unless
+ * the trial had `provingMeetings`. A batch has at most `bytes` of arguments, and `oldBytes` of loaded values.
  */
 export const GATHERING = {
   usualFactor: 2,
@@ -139,6 +139,8 @@ export const GATHERING = {
   keysForMeeting: 256,
   mostKeys: 8192,
   mostCalls: 128,
+  provingMeetings: 24,
+  firstTicks: 2000,
   lastingTicks: 10_000,
   pauseTicks: { least: 500, most: 64_000 },
   bytes: 256 << 10,

@@ -45,3 +45,16 @@ it("stops soon for a lone caller of small writes, however often large ones have 
   for (; gathering.isOn(tick); calls++) gathering.onHosted(8, 0, tick);
   expect(calls).toBeLessThanOrEqual(GATHERING.mostCalls + 1);
 });
+
+it("lets its pauses grow although each trial meets one key by chance", () => {
+  const gathering = new Gathering();
+  let trials = 0;
+  for (let tick = 0; tick < 200_000; tick += 10) {
+    const wasOn = gathering.isOn(tick);
+    gathering.onTakingTurns(tick);
+    const begins = !wasOn && gathering.isOn(tick);
+    if (begins) trials++;
+    gathering.onHosted(8, Number(begins), tick);
+  }
+  expect(trials).toBeLessThan(12);
+});

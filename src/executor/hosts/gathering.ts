@@ -7,6 +7,8 @@ import { GATHERING } from "../tuning.ts";
 export class Gathering {
   /** The keys that may still travel before the host has to report a further meeting. */
   #keysLeft = 0;
+  /** Since the trial began. */
+  #meetings = 0;
   #untilTick = -Infinity;
   #pausedUntilTick = -Infinity;
   /** It doubles with each trial that fails. The first one may only have come before those of the other nodes. */
@@ -20,16 +22,17 @@ export class Gathering {
   onTakingTurns(tick: number): void {
     if (this.isOn(tick) || tick < this.#pausedUntilTick) return;
     this.#keysLeft = GATHERING.firstKeys;
-    this.#untilTick = tick + GATHERING.lastingTicks;
+    this.#meetings = 0;
+    this.#untilTick = tick + GATHERING.firstTicks;
   }
 
   /** A host has run such a call, and calls of other nodes have used `met` of its keys too. */
   onHosted(keys: number, met: number, tick: number): void {
     if (!this.isOn(tick)) return;
     const mostKeys = Math.min(GATHERING.mostKeys, keys * GATHERING.mostCalls);
-    const keysLeft = this.#keysLeft - keys + met * GATHERING.keysForMeeting;
-    this.#keysLeft = Math.min(mostKeys, keysLeft);
-    if (met > 0 && keysLeft >= mostKeys) this.#pauseTicks = GATHERING.pauseTicks.least;
+    this.#keysLeft = Math.min(mostKeys, this.#keysLeft - keys + met * GATHERING.keysForMeeting);
+    this.#meetings += met;
+    if (this.#meetings >= GATHERING.provingMeetings) this.#pauseTicks = GATHERING.pauseTicks.least;
     if (this.#keysLeft > 0) {
       this.#untilTick = tick + GATHERING.lastingTicks;
       return;
