@@ -575,6 +575,8 @@ describe("what needs attention", () => {
       { tone: "warn", text: "All 3 nodes vote; writes wait for free space." },
       { tone: "bad", text: "All 3 nodes vote; writes can be refused, because 1 node is full." },
     ]);
+    const full = { ...first, report: { ...first.report, space: { ...space, level: "full" } } as NodeReport };
+    expect(summaryOf({ ...healthy, nodes: [full, full, first] }).text).toMatch(/writes are refused, because 2 nodes/);
     const problems = [{ kind: "diverged", severity: "critical", text: "", remedy: "" } as const];
     expect(summaryOf({ ...healthy, problems })).toEqual({
       tone: "bad",
