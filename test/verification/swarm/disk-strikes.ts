@@ -399,12 +399,13 @@ export class DiskStrikes {
     return { last: stats?.loss ?? 0, all: stats?.lossAll ?? 0 };
   }
 
-  /** The incarnation of each replica; 0 = it does not serve, or has no peer that could know its watermark. */
+  /** The incarnation of each replica; 0 = it does not serve, or reaches none of its peers. */
   #incarnations(): number[] {
     const { cluster, plan } = this.#arena;
     return Array.from({ length: plan.replicas }, (_, replica) => {
       const { incarnation = 0, peers = [] } = cluster.node(replica)?.stats() ?? {};
-      return peers.some(({ state }) => state === "connected") ? incarnation : 0;
+      const others = peers.filter(({ state }) => state !== "self");
+      return others.length === 0 || others.some(({ state }) => state === "connected") ? incarnation : 0;
     });
   }
 
