@@ -91,7 +91,8 @@ export function compare(own: OwnState | null, peers: readonly PeerState[], stand
   if (position > ownPosition && !isAbsentEverywhere) {
     // Only the commit notice is missing here. The next operation on the key brings it (P13).
     const isAcceptedHere = own !== null && own.top === position && own.acceptedHash === newest?.state?.chosenHash;
-    return isAcceptedHere ? NONE : { kind: "fetch", from, position };
+    // But an entry that a peer has accepted above it may be chosen too, and a peer that knows this need not have listed.
+    return isAcceptedHere && !isAcceptedAbove(position, peers) ? NONE : { kind: "fetch", from, position };
   }
   if (ownPosition > 0) {
     const other = peers.find(
@@ -102,10 +103,11 @@ export function compare(own: OwnState | null, peers: readonly PeerState[], stand
   const recovery = own === null || own.votes ? null : recoveryFor(own, peers);
   if (recovery !== null) return recovery;
   const isUndecided = (own?.acceptedHash ?? 0) > 0;
-  const isUndecidedThere = peers.some(
-    ({ state }) => state !== null && state.acceptedHash > 0 && state.top > ownPosition,
-  );
-  return isUndecided || isUndecidedThere ? { kind: "open-instance" } : NONE;
+  return isUndecided || isAcceptedAbove(ownPosition, peers) ? { kind: "open-instance" } : NONE;
+}
+
+function isAcceptedAbove(position: number, peers: readonly PeerState[]): boolean {
+  return peers.some(({ state }) => state !== null && state.acceptedHash > 0 && state.top > position);
 }
 
 /** This replica has no vote above its chosen entry, so a peer has to decide that position. Null: none can yet (P31). */

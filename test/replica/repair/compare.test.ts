@@ -59,6 +59,13 @@ it.each<[string, OwnState | null, PeerState[], Standing, Action]>([
     { kind: "none" },
   ],
   [
+    "fetches an entry that it has only accepted, if a peer has accepted the next one",
+    undecided(3, 8, 9),
+    peers(undecided(4, 9, 10), null),
+    whole,
+    { kind: "fetch", from: 1, position: 4 },
+  ],
+  [
     "fetches the chosen entry where another one was accepted",
     undecided(3, 8, 7),
     peers(held(4, 9), null),
