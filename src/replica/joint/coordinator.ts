@@ -87,7 +87,7 @@ export interface CoordinatorParts {
   readonly propose: (commit: Commit, verdict: Verdict) => void;
 }
 
-export class JointCoordinator {
+export class Coordinator {
   readonly #parts: CoordinatorParts;
   #sequence = 0;
 

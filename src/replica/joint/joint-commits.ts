@@ -23,7 +23,7 @@ import { MAX_SMALL_BYTES } from "../../paxos/learner.ts";
 import { hasVote } from "../../paxos/quorum.ts";
 import type { JointRequest } from "../../values/joint-request.ts";
 import { Admission } from "./admission.ts";
-import { JointCoordinator, type Proposal, type Round } from "./coordinator.ts";
+import { Coordinator, type Proposal, type Round } from "./coordinator.ts";
 import type { Grip, HeldKeys } from "./held-keys.ts";
 import { type Hold, Holds } from "./holds.ts";
 import type { JointHost } from "./host.ts";
@@ -69,7 +69,7 @@ export class JointCommits {
   readonly #host: JointHost;
   readonly #held: HeldKeys;
   readonly #admission: Admission;
-  readonly #coordinator: JointCoordinator;
+  readonly #coordinator: Coordinator;
   readonly #recovery: JointRecovery;
   readonly #expected: ExpectedCommits;
   readonly #lone: LoneCommits;
@@ -102,7 +102,7 @@ export class JointCommits {
       verdicts.propose(commit, verdict);
       verdicts.advance();
     };
-    this.#coordinator = new JointCoordinator({ host, held, views, admission, expected, fits, propose });
+    this.#coordinator = new Coordinator({ host, held, views, admission, expected, fits, propose });
     this.#recovery = new JointRecovery(host, ledger);
   }
 

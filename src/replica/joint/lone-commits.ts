@@ -1,7 +1,7 @@
 /** The only replica of a group needs no record and no verdict. It writes the entries of a commit in one atomic batch (J9). */
 import { TransientMap } from "../../base/transient-map.ts";
 import type { Commit, CommitId } from "../../codec/joint.ts";
-import type { JointCoordinator, Round } from "./coordinator.ts";
+import type { Coordinator, Round } from "./coordinator.ts";
 import type { Change, Hold, Holds } from "./holds.ts";
 import type { JointHost } from "./host.ts";
 import type { Ledger } from "./ledger.ts";
@@ -52,7 +52,7 @@ export class LoneCommits {
     );
   }
 
-  onWritten({ sequence }: CommitId, coordinator: JointCoordinator): void {
+  onWritten({ sequence }: CommitId, coordinator: Coordinator): void {
     const writing = this.#writing.get(sequence);
     if (writing === undefined) return;
     this.#writing.delete(sequence);
@@ -69,7 +69,7 @@ export class LoneCommits {
     this.#bytes = 0;
   }
 
-  clear(coordinator: JointCoordinator): void {
+  clear(coordinator: Coordinator): void {
     for (const { round } of this.#writing.values()) coordinator.giveUp(round);
     this.#writing.clear();
   }

@@ -5,7 +5,7 @@
 import { isDataKey, isPageKey, type Key } from "../../../src/base/key.ts";
 import type { Random } from "../../../src/base/random.ts";
 import { CLASS_DELETED, isPinned } from "../../../src/codec/record.ts";
-import { Shares } from "../../../src/executor/transactions/shares/shares.ts";
+import { Shares } from "../../../src/executor/transactions/shares.ts";
 import { Collector } from "../../../src/replica/collection/collector.ts";
 import { Participant } from "../../../src/replica/collection/participant.ts";
 import { Registers } from "../../../src/replica/collection/registers.ts";

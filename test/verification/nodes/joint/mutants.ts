@@ -6,7 +6,7 @@ import { countVotes, majorityOf } from "../../../../src/paxos/quorum.ts";
 import type { Input } from "../../../../src/paxos/step.ts";
 import { Gate } from "../../../../src/replica/gate/gate.ts";
 import { Admission } from "../../../../src/replica/joint/admission.ts";
-import { JointCoordinator } from "../../../../src/replica/joint/coordinator.ts";
+import { Coordinator } from "../../../../src/replica/joint/coordinator.ts";
 import { HeldKeys } from "../../../../src/replica/joint/held-keys.ts";
 import { Holds } from "../../../../src/replica/joint/holds.ts";
 import { JointCommits } from "../../../../src/replica/joint/joint-commits.ts";
@@ -79,7 +79,7 @@ function freezesBesideHold(isKind: (part: KeyPart) => boolean): Apply {
 }
 
 function needsNoRegister(least: (replicas: number) => number): Apply {
-  return around(JointCoordinator, "isUnanimous", (_real, [{ holders, stage, commit }]) => {
+  return around(Coordinator, "isUnanimous", (_real, [{ holders, stage, commit }]) => {
     return countVotes(holders) >= least(commit.losses.length) && stage !== "aborting";
   });
 }
@@ -195,13 +195,13 @@ const ROWS: readonly (readonly [name: string, rule: string, scenario: () => stri
     "unanimous-after-abort",
     "J3",
     scenes.refusedThenHeld,
-    around(JointCoordinator, "isUnanimous", (isUnanimous, [round]) => isUnanimous({ ...round, stage: "collecting" })),
+    around(Coordinator, "isUnanimous", (isUnanimous, [round]) => isUnanimous({ ...round, stage: "collecting" })),
   ],
   [
     "commits-by-minority",
     "J3",
     scenes.overtaken(B, BOTH, "lost"),
-    around(JointCoordinator, "hasEnoughHolders", (_real, [{ holders }]) => holders !== 0),
+    around(Coordinator, "hasEnoughHolders", (_real, [{ holders }]) => holders !== 0),
   ],
   ["abort-needs-no-register", "J3", scenes.plainRead, ignoresRegister("abort")],
   ["commit-overrules-register", "J3", scenes.holdAfterInquiry, ignoresRegister("commit")],

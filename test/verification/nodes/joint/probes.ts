@@ -1,7 +1,7 @@
 /** Watches all joint commits of a run, and disturbs their messages: connections alone neither repeat nor reorder any. */
 import type { Commit, Verdict } from "../../../../src/codec/joint.ts";
 import { countVotes } from "../../../../src/paxos/quorum.ts";
-import { JointCoordinator } from "../../../../src/replica/joint/coordinator.ts";
+import { Coordinator } from "../../../../src/replica/joint/coordinator.ts";
 import { Holds } from "../../../../src/replica/joint/holds.ts";
 import { JointCommits } from "../../../../src/replica/joint/joint-commits.ts";
 import { nameOf } from "../../../../src/replica/joint/ledger.ts";
@@ -46,7 +46,7 @@ export function checkVerdicts(world: Pick<World, "report" | "count" | "log">): (
       note(hold.commit, verdict);
       release(hold, changes);
     }),
-    around(JointCoordinator, "onVerdict", (onVerdict, [round, verdict]) => {
+    around(Coordinator, "onVerdict", (onVerdict, [round, verdict]) => {
       note(round.commit, verdict);
       world.count(
         verdict === "abort"
@@ -57,7 +57,7 @@ export function checkVerdicts(world: Pick<World, "report" | "count" | "log">): (
       );
       return onVerdict(round, verdict);
     }),
-    around(JointCoordinator, "answer", (answer, [proposal, outcome]) => {
+    around(Coordinator, "answer", (answer, [proposal, outcome]) => {
       if (outcome.status === "declined") world.count("declined commits");
       return answer(proposal, outcome);
     }),

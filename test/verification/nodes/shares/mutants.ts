@@ -1,10 +1,10 @@
 /** Each mutant breaks one rule of docs/internals/shares.md in the real code, and a scene catches it. */
 import { WITHDRAWN } from "../../../../src/executor/transactions/commits.ts";
 import { isChange } from "../../../../src/executor/transactions/limits.ts";
-import { Shares } from "../../../../src/executor/transactions/shares/shares.ts";
+import { Shares } from "../../../../src/executor/transactions/shares.ts";
 import { Transactions } from "../../../../src/executor/transactions/transactions.ts";
 import { countVotes } from "../../../../src/paxos/quorum.ts";
-import { JointCoordinator } from "../../../../src/replica/joint/coordinator.ts";
+import { Coordinator } from "../../../../src/replica/joint/coordinator.ts";
 import { Holds } from "../../../../src/replica/joint/holds.ts";
 import { JointRecovery } from "../../../../src/replica/joint/recovery.ts";
 import { compacted } from "../../../../src/replica/joint/verdict-runs.ts";
@@ -28,7 +28,7 @@ const writesNoReadIntent = around(Holds, "commit", (commit, [hold]) => {
 });
 
 const isPlacedAtMajority = around(
-  JointCoordinator,
+  Coordinator,
   "isUnanimous",
   (isUnanimous, [round]) => isUnanimous(round) || (round.commit.intents !== null && countVotes(round.holders) >= 2),
 );
@@ -67,7 +67,7 @@ const ROWS: readonly (readonly [name: string, rule: string, scenario: () => stri
   ],
   ["ends-before-decision", "G5", scenes.lostDecision, endsBeforeDecision],
   ["drops-record-while-held", "G6", scenes.lostWord, around(Shares, "endShares", (_real, [, , onEnded]) => onEnded())],
-  ["keeps-no-answer", "G8", scenes.lostAnswer, around(JointCoordinator, "keepAnswer", (_real, [commit]) => commit)],
+  ["keeps-no-answer", "G8", scenes.lostAnswer, around(Coordinator, "keepAnswer", (_real, [commit]) => commit)],
   [
     "register-has-gaps",
     "J6",

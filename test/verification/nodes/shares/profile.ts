@@ -3,8 +3,8 @@
  * checks strict serializability, "shared-pipelines" the order of connections, and "shared-work" flushes, backups and full stores.
  */
 import type { Random } from "../../../../src/base/random.ts";
-import { Shares } from "../../../../src/executor/transactions/shares/shares.ts";
-import { JointCoordinator } from "../../../../src/replica/joint/coordinator.ts";
+import { Shares } from "../../../../src/executor/transactions/shares.ts";
+import { Coordinator } from "../../../../src/replica/joint/coordinator.ts";
 import { CommitHost } from "../../../../src/router/commit-host.ts";
 import { RemoteCommits } from "../../../../src/router/remote-commits.ts";
 import { oneOf } from "../../draw.ts";
@@ -68,11 +68,11 @@ function countShares(world: World): (() => () => void)[] {
       if (attempt.deciding.outcome?.status !== "ok") world.count("commits by shares without an answer");
       finish(attempt);
     }),
-    around(JointCoordinator, "onVerdict", (onVerdict, [round, verdict]) => {
+    around(Coordinator, "onVerdict", (onVerdict, [round, verdict]) => {
       if (round.commit.intents !== null) world.count(`share: ${verdict}`);
       return onVerdict(round, verdict);
     }),
-    around(JointCoordinator, "count", (count, [round]) => {
+    around(Coordinator, "count", (count, [round]) => {
       const found = count(round);
       if (found === "sure") world.count("share: sure");
       return found;

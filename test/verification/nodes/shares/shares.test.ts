@@ -5,8 +5,8 @@ import { userKey } from "../../../../src/base/key.ts";
 import { OverwriteCommit } from "../../../../src/executor/overwrites.ts";
 import { IntentCoordinator } from "../../../../src/executor/transactions/intents/coordinator.ts";
 import { Resolver } from "../../../../src/executor/transactions/intents/resolver.ts";
-import { Shares } from "../../../../src/executor/transactions/shares/shares.ts";
-import { JointCoordinator, type Round } from "../../../../src/replica/joint/coordinator.ts";
+import { Shares } from "../../../../src/executor/transactions/shares.ts";
+import { Coordinator, type Round } from "../../../../src/replica/joint/coordinator.ts";
 import type { NodesOptions } from "../../../../src/sim/nodes.ts";
 import type { Keyspace } from "../../../../src/values/keyspace.ts";
 import { around } from "../../swarm/mutants/replaced.ts";
@@ -278,11 +278,11 @@ it.each([
 it("a holder gives the answer of no try but the one that has committed (G8)", () => {
   withServers((scene) => {
     const tries: Round[] = [];
-    const abortsFirstDecision = around(JointCoordinator, "onVote", (onVote, [round, from, vote]) => {
+    const abortsFirstDecision = around(Coordinator, "onVote", (onVote, [round, from, vote]) => {
       if (round.commit.answer !== undefined && !tries.includes(round)) tries.push(round);
       onVote(round, from, round === tries[0] ? "older" : vote);
     });
-    const marksFirstAnswer = around(JointCoordinator, "keepAnswer", (keepAnswer, [commit, request, answer]) => {
+    const marksFirstAnswer = around(Coordinator, "keepAnswer", (keepAnswer, [commit, request, answer]) => {
       const seen = answer.seen.map(({ key }) => ({ key, content: null }));
       return keepAnswer(
         commit,

@@ -3,12 +3,12 @@
  * knows the stamp of each from its last commit, and the next commit there drops the record of that one. So a busy node needs
  * neither a read nor a write of its own for them.
  */
-import { slotOfName } from "../../../base/hash-slot.ts";
-import { type Key, pageKey } from "../../../base/key.ts";
-import type { KeyState } from "../../../values/content.ts";
-import { IDLE_PRIMARY_TICKS } from "../../tuning.ts";
-import type { FinishedRecords } from "../finished-records.ts";
-import type { TransactionHost } from "../host.ts";
+import { slotOfName } from "../../base/hash-slot.ts";
+import { type Key, pageKey } from "../../base/key.ts";
+import type { KeyState } from "../../values/content.ts";
+import { IDLE_PRIMARY_TICKS } from "../tuning.ts";
+import type { FinishedRecords } from "./finished-records.ts";
+import type { TransactionHost } from "./host.ts";
 
 /** It stands where the name of a page has 12 random bytes. */
 const PRIMARY = "primary of: ";

@@ -2,27 +2,27 @@
  * Commits keys of any groups with one joint commit for each group (docs/internals/shares.md). One group decides. Before that,
  * each of the others holds its keys as a share. All state here may be lost at any time.
  */
-import { assert } from "../../../base/assert.ts";
-import type { Key } from "../../../base/key.ts";
-import type { KeyState } from "../../../values/content.ts";
+import { assert } from "../../base/assert.ts";
+import type { Key } from "../../base/key.ts";
+import type { KeyState } from "../../values/content.ts";
 import {
   type EndShare,
   isSeen,
   type JointOutcome,
   type JointRequest,
   UNKNOWN_COMMIT,
-} from "../../../values/joint-request.ts";
-import { BY_SHARES, packKeys, type Transaction, type Verdict } from "../../../values/transaction-fields.ts";
-import { IN_ORDER_TICKS, SHARE_FOR_PLACING } from "../../tuning.ts";
-import { type Branch, type CommitOutcome, DECLINED, WITHDRAWN } from "../commits.ts";
-import { graceOf, issueReceipt, type CommitRequest } from "../request.ts";
-import type { FinishedRecords } from "../finished-records.ts";
-import { witnessOf } from "../hidden-keys.ts";
-import { mapWindowed, type TransactionHost } from "../host.ts";
-import { type JointRequests, stateOf } from "../joint.ts";
-import { isChange } from "../limits.ts";
+} from "../../values/joint-request.ts";
+import { BY_SHARES, packKeys, type Transaction, type Verdict } from "../../values/transaction-fields.ts";
+import { IN_ORDER_TICKS, SHARE_FOR_PLACING } from "../tuning.ts";
+import { type Branch, type CommitOutcome, DECLINED, WITHDRAWN } from "./commits.ts";
+import { graceOf, issueReceipt, type CommitRequest } from "./request.ts";
+import type { FinishedRecords } from "./finished-records.ts";
+import { witnessOf } from "./hidden-keys.ts";
+import { mapWindowed, type TransactionHost } from "./host.ts";
+import { type JointRequests, stateOf } from "./joint.ts";
+import { isChange } from "./limits.ts";
 import { PrimaryKeys } from "./primary-keys.ts";
-import type { Resolver } from "../intents/resolver.ts";
+import type { Resolver } from "./intents/resolver.ts";
 
 /** The keys of a transaction in one group, and what has become of them. */
 export interface Portion {
