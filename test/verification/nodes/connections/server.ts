@@ -52,6 +52,7 @@ const OWN = {
   limitsFrom,
   ScriptRuns,
   ServerContext,
+  ShortRuns,
   simulatedPlatform,
 };
 const MODULES = [
@@ -59,6 +60,7 @@ const MODULES = [
   ...["server/commands/dispatch", "redis/limits", "redis/scripts/script-runs", "server/state/server-context"],
   "services/common/platform",
   "server/calls/program-call",
+  "redis/scripts/short-runs",
 ];
 
 const log = pino({ level: "silent" });
@@ -150,7 +152,7 @@ export class SimulatedServer {
     context.scripts.newShortRuns = (settings) => {
       const steps = limits === "usual" ? SHORT_LIMITS.steps : oneOf(random, [0, random.below(30), SHORT_LIMITS.steps]);
       const pageSeed = settings.pageSeed.map(() => random.below(256));
-      return new ShortRuns({ ...settings, pageSeed }, process.clock, { ...SHORT_LIMITS, steps });
+      return new code.ShortRuns({ ...settings, pageSeed }, process.clock, { ...SHORT_LIMITS, steps });
     };
     this.nodeId = id;
     this.node = opened.node;
