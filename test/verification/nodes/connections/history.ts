@@ -61,7 +61,7 @@ export function judgePipelines(
 function failuresOf({ answers }: SentPipeline): RespValue[] {
   return answers
     .flatMap(({ queuing, reply }) => [...queuing, reply])
-    .filter((reply) => isFailure(reply) || (isError(reply) && reply.prefix === "UNKNOWN"));
+    .filter((reply) => isFailure(reply) || isLateRead(reply) || (isError(reply) && reply.prefix === "UNKNOWN"));
 }
 
 /** A command with a mistake of its own keeps its error behind a failure, so it does not show that the failure is over. */
@@ -126,8 +126,13 @@ function callsOf(
  * Other errors concern only their command (C29), and so does a read that has lost its place between writes (T25).
  * A node that was replaced refuses with `-ERR`.
  */
+/** The writes of its round have been applied, also those behind it. Later commands are refused, as behind a failure (C29). */
+function isLateRead(reply: RespValue | undefined): boolean {
+  return isError(reply) && reply.message.includes("its place");
+}
+
 function isFailure(reply: RespValue | undefined): boolean {
-  if (!isError(reply) || reply.message.includes("its place")) return false;
+  if (!isError(reply) || isLateRead(reply)) return false;
   return ["BUSY", "NOQUORUM", "LOADING"].includes(reply.prefix) || reply.message.includes(REPLACED);
 }
 
