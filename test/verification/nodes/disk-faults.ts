@@ -3,7 +3,7 @@
  * that of one machine loses or damages data, so every group keeps a sound majority however its slots move (P31).
  */
 import { assert } from "../../../src/base/assert.ts";
-import { NodeError } from "../../../src/replica/common/node-error.ts";
+import type { NodeError } from "../../../src/replica/common/node-error.ts";
 import type { FaultKind } from "../../../src/sim/fault-kinds.ts";
 import type { Host, SimulatedNodes } from "../../../src/sim/nodes.ts";
 import { StoreOpenError } from "../../../src/storage/errors.ts";
@@ -78,7 +78,7 @@ export class DiskFaults {
     if (this.strikes.mayHaveLost(at) && ++this.#failures === MOST_FAILURES)
       this.#cluster.time.after(0, () => this.#replaceDisk());
     if (error instanceof StoreOpenError) return this.strikes.isOpenExpected(at, error);
-    return error instanceof NodeError && this.strikes.isExpected(at, error);
+    return isNodeError(error) && this.strikes.isExpected(at, error);
   }
 
   #replaceDisk(): void {
@@ -88,6 +88,11 @@ export class DiskFaults {
     cluster.wipe(this.expendable);
     cluster.start(this.expendable);
   }
+}
+
+/** A node of an earlier release has a class of its own. */
+function isNodeError(error: Error): error is NodeError {
+  return error.name === "NodeError";
 }
 
 function hostAt({ hosts }: SimulatedNodes, at: number): Host {
