@@ -1,6 +1,8 @@
 /** All profiles of `npm run sim` in one form: those of whole nodes (nodes/, ranges/), and those of one group (swarm/). */
 import { FEATURES } from "./model/operations.ts";
 import { NODE_FAULTS } from "./nodes/faults.ts";
+import { COPY_COUNTS } from "./nodes/joint/copied-files.ts";
+import { GROUP_OUTAGE_COUNTS } from "./nodes/joint/outages.ts";
 import { NODE_PROFILES } from "./nodes/profiles.ts";
 import { runNodes } from "./nodes/run.ts";
 import { MUST_OCCUR, runRanges } from "./ranges/run.ts";
@@ -9,6 +11,9 @@ import { runPlan, type SeedResult } from "./swarm/run.ts";
 import { kindsOf } from "./swarm/shrink.ts";
 
 export { UNDECIDED } from "./swarm/linearizability.ts";
+
+/** Beside nodes of an earlier release, a run has no backups, no recognized copies, and no outage of a whole group. */
+const NOT_DRAWN_BESIDE_OLDER = ["backup", ...COPY_COUNTS, ...GROUP_OUTAGE_COUNTS];
 
 export interface Search {
   readonly name: string;
@@ -26,9 +31,10 @@ export const SEARCHES: readonly Search[] = [
       name: profile.name,
       runsNodes: true,
       run: (seed, options, withLog) => runNodes(profile, seed, { ...options, withLog }),
-      mustOccur: (seeds, { without = [] }) => {
+      mustOccur: (seeds, { without = [], older }) => {
         const faults = profile.plan === undefined ? NODE_FAULTS.filter((kind) => !without.includes(kind)) : [];
-        const features = profile.mustOccur ?? [];
+        const notDrawn: readonly string[] = older === undefined ? [] : NOT_DRAWN_BESIDE_OLDER;
+        const features = (profile.mustOccur ?? []).filter((name) => !notDrawn.includes(name));
         return seeds < (profile.seedsForAll ?? SEEDS_FOR_ALL.nodes) ? [] : [...faults, ...features];
       },
     }),
