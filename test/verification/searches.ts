@@ -13,7 +13,11 @@ import { kindsOf } from "./swarm/shrink.ts";
 export { UNDECIDED } from "./swarm/linearizability.ts";
 
 /** Beside nodes of an earlier release, a run has no backups, no recognized copies, and no outage of a whole group. */
-const NOT_DRAWN_BESIDE_OLDER = ["backup", ...COPY_COUNTS, ...GROUP_OUTAGE_COUNTS];
+const NOT_DRAWN_BESIDE_OLDER = [
+  ...["backup", "incremental backup", "corrected backup"],
+  ...COPY_COUNTS,
+  ...GROUP_OUTAGE_COUNTS,
+];
 
 export interface Search {
   readonly name: string;

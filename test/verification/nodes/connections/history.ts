@@ -122,15 +122,12 @@ function callsOf(
   return calls;
 }
 
-/**
- * Other errors concern only their command (C29), and so does a read that has lost its place between writes (T25).
- * A node that was replaced refuses with `-ERR`.
- */
 /** The writes of its round have been applied, also those behind it. Later commands are refused, as behind a failure (C29). */
 function isLateRead(reply: RespValue | undefined): boolean {
   return isError(reply) && reply.message.includes("its place");
 }
 
+/** No command behind such an error may succeed (C29). A node that was replaced refuses with `-ERR`. */
 function isFailure(reply: RespValue | undefined): boolean {
   if (!isError(reply) || isLateRead(reply)) return false;
   return ["BUSY", "NOQUORUM", "LOADING"].includes(reply.prefix) || reply.message.includes(REPLACED);
