@@ -35,7 +35,7 @@ spec:
             seccompProfile: { type: RuntimeDefault }
           containers:
             - name: backup
-              image: plogdb:0.11.0
+              image: plogdb:0.12.0
               args: [backup, --to, /backups/plogdb, --keep, "14", --config, /etc/plogdb/plogdb.yaml]
               resources:
                 requests: { cpu: 500m, memory: 512Mi }

@@ -108,7 +108,7 @@ spec:
             matchLabels: { app.kubernetes.io/name: plogdb }
       containers:
         - name: plogdb
-          image: plogdb:0.11.0
+          image: plogdb:0.12.0
           env:
             - name: PLOGDB_NODE
               valueFrom: { fieldRef: { fieldPath: metadata.name } }

@@ -17,7 +17,7 @@ const HELLO_WITHOUT_GROUP =
   "303030303030303030303030303030303030303030303030303030303030308af6b70000000000000000000000000000000000000000010000" +
   "0000100000";
 const REMEDY =
-  'node "n3" has protocol version 16, but the cluster needs version 18: start plogdb 0.10.0 or later there';
+  'node "n3" has protocol version 16, but the cluster needs version 19: start plogdb 0.11.0 or later there';
 
 /** Returns all that the node sends before it closes the connection. */
 async function greet({ plan }: ClusterNode, hello: string): Promise<string> {
@@ -52,6 +52,6 @@ it("a node of 0.8.0 is refused, and the log and cluster status say what to do", 
   await answerAsOldNode(cluster.node(2));
   const { exitCode, stdout } = await runCommand(["cluster", "status", "--config", "n1.yaml"], cluster.dir);
   expect(stdout).toContain(`n1 has no working connection to n3 (${REMEDY})`);
-  expect(stdout).toMatch(/the state of n3 was not shown: a plogdb before 0\.10\.0 .* see docs\/operate\/upgrade\.md/);
+  expect(stdout).toMatch(/the state of n3 was not shown: a plogdb before 0\.11\.0 .* see docs\/operate\/upgrade\.md/);
   expect(exitCode).toBe(1);
 });

@@ -259,10 +259,10 @@ describe("a node is refused, and both sides report the reason, when", () => {
 
   it("its group requires a newer protocol version (P34)", async () => {
     const low = await start(0);
-    low.transport.requireVersion(18);
-    const high = await start(1, { 0: low.port }, { hello: { protocolVersion: 17 } });
-    expect(await low.sink.event("refused")).toContain("protocol version 17, but the cluster needs version 18");
-    expect(await high.sink.event("refused 0")).toContain("start plogdb 0.10.0 or later there");
+    low.transport.requireVersion(19);
+    const high = await start(1, { 0: low.port }, { hello: { protocolVersion: 18 } });
+    expect(await low.sink.event("refused")).toContain("protocol version 18, but the cluster needs version 19");
+    expect(await high.sink.event("refused 0")).toContain("start plogdb 0.11.0 or later there");
   });
 
   it("another node answers at the address", async () => {
