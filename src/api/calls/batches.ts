@@ -6,6 +6,7 @@ import type { Proof, Unproven } from "../../values/structures/log-batch.ts";
 import { appendError } from "../errors.ts";
 import { flagOf } from "./arguments.ts";
 import type { NodeBatchOperation, WrittenBatch } from "./batch.ts";
+import { checkBatchSize } from "./batch-size.ts";
 import type { Ask, Backend } from "./backend.ts";
 
 /** Each can take the time limit of a request. */
@@ -55,6 +56,7 @@ export function sendBatch(
   operations: readonly NodeBatchOperation[],
   shown: Shown,
 ): Promise<WrittenBatch | null> {
+  checkBatchSize(operations);
   const isRepeatable = operations.some(hasRequestId);
   const sent = isRepeatable ? operations.map(snapshotOf) : operations;
   const versions = shown === "versions";

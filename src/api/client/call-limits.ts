@@ -1,6 +1,6 @@
 /** Refuses a call that is certainly beyond the limits of the nodes. A node would need so long to refuse it that it seems dead. */
 import type { Key } from "../../base/key.ts";
-import { type CallLimits, maxChangedKeys, tooManyBytes, tooManyChanges, tooManyKeys } from "../../executor/limits.ts";
+import { type CallLimits, tooManyBytes, tooManyKeys } from "../../executor/limits.ts";
 import { keysOf, type RequestName } from "../calls/rules.ts";
 import { thrownError } from "../errors.ts";
 
@@ -16,13 +16,12 @@ export function checkCallLimits({ name, values, bytes }: Request, limits: CallLi
   const [items] = values;
   if ((name !== "batch" && name !== "getMany") || !Array.isArray(items)) return;
   const mostBytes = Math.max(limits.bytes, maxValueBytes);
-  if (items.length <= Math.min(limits.keys, maxChangedKeys(limits)) && bytes <= mostBytes) return;
+  if (items.length <= limits.keys && bytes <= mostBytes) return;
   const doubt = name === "batch" ? "not-applied" : undefined;
   const keys = keysOf(name, values);
   if (new Set(keys).size > limits.keys) throw thrownError(tooManyKeys(limits), doubt);
   if (name !== "batch") return;
   const puts = lastPuts(items, keys);
-  if (puts.size > maxChangedKeys(limits)) throw thrownError(tooManyChanges(limits), doubt);
   if (puts.values().reduce((sum, length) => sum + length, 0) > mostBytes)
     throw thrownError(tooManyBytes(limits), doubt);
 }

@@ -8,6 +8,7 @@ import { type BatchOutcome, runWriteBatch, type WriteBatch } from "../../values/
 import type { Unproven } from "../../values/structures/log-batch.ts";
 import type { ExecutorCalls } from "./calls.ts";
 import { type BatchExtras, CheckedBatch, type NodeBatchOperation, type WrittenBatch } from "../calls/batch.ts";
+import { checkBatchSize } from "../calls/batch-size.ts";
 
 /** Null: a check did not hold. */
 export async function writeBatch(
@@ -15,6 +16,7 @@ export async function writeBatch(
   operations: readonly NodeBatchOperation[],
   { versions, extras }: { readonly versions: boolean; readonly extras?: BatchExtras | undefined },
 ): Promise<WrittenBatch | Unproven | null> {
+  checkBatchSize(operations);
   const batch = new CheckedBatch(extras);
   const maxValueBytes = calls.host.maxValueBytes();
   let at = 0;
