@@ -1,6 +1,5 @@
 /** The caller's side of `deletePrefix`: it lists some pages, and nodes delete their keys. So it outlives the node that a client uses. */
 import type { Key } from "../../base/key.ts";
-import { PROTOCOL_19, releasesWith } from "../../base/levels.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import { isOptions } from "../../config/known-options.ts";
 import { RANKS } from "../../values/key-lists.ts";
@@ -9,7 +8,6 @@ import { commandOfOperation, type Fence } from "./batch.ts";
 import type { Pages } from "./keys.ts";
 import type { Ask, Backend, HeldFence } from "./backend.ts";
 
-const NEEDS_UPGRADE = `a fence needs ${releasesWith(PROTOCOL_19)} at all nodes; upgrade them`;
 /** A node begins each request with a small batch, so a step takes pages until it has this many keys, or names of this size. */
 const STEP = { keys: 4000, bytes: 256 << 10 } as const;
 
@@ -54,17 +52,9 @@ export async function deleteAll(
   let count = 0;
   /** False: the fence has stopped it. */
   const deleteKeys = async (keys: readonly Key[]): Promise<boolean> => {
-    try {
-      const deleted = await ask("deleteKeys", keys, fence);
-      count += deleted ?? 0;
-      return deleted !== null;
-    } catch (error) {
-      // That is the answer of a node of 0.10.0 to a request that it does not know.
-      if (!(error instanceof TypeError)) throw error;
-      if (fence !== null) throw new PlogError("INVALID", NEEDS_UPGRADE, "not-applied", error);
-    }
-    await allWrites(keys.map((key) => ask("delete", key).then((existed) => (count += Number(existed)))));
-    return true;
+    const deleted = await ask("deleteKeys", keys, fence);
+    count += deleted ?? 0;
+    return deleted !== null;
   };
   try {
     for await (const step of stepsOf(pages)) {

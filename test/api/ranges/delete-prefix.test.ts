@@ -4,7 +4,7 @@ import type { Ask } from "../../../src/api/calls/backend.ts";
 import { deleteAll } from "../../../src/api/calls/delete-prefix.ts";
 import { ExecutorCalls } from "../../../src/api/node/calls.ts";
 import { Deletion } from "../../../src/api/node/ranges/deletions.ts";
-import { type PlogDatabase, PlogError, simulate } from "../../../src/api/simulation.ts";
+import { type PlogDatabase, PlogError } from "../../../src/api/simulation.ts";
 import { clientBytes, type Key, userKey } from "../../../src/base/key.ts";
 import { RANKS } from "../../../src/values/key-lists.ts";
 import { withSixNodes } from "../library/six-nodes.ts";
@@ -126,16 +126,4 @@ it.each([
   };
   expect(await deleteAll(pages, ask as Ask, { splitByNodes: (keys) => [keys] }, null)).toBe(9000);
   expect([sent.map(({ length }) => length), sent.flat()]).toEqual([sizes, all]);
-});
-
-it("deletes through a node that lacks the request, like one of 0.10.0, but not with a fence", async () => {
-  const old = vi.spyOn(Deletion.prototype, "run").mockRejectedValue(new TypeError("this node has no such call"));
-  onTestFinished(() => old.mockRestore());
-  await simulate({ faults: [] }, async (sim) => {
-    const db = await sim.connect();
-    await put(db, numbered("t/", 3));
-    const { fence } = await db.lock("lock");
-    await expect(db.deletePrefix("t/", { fence })).rejects.toMatchObject({ code: "INVALID", outcome: "not-applied" });
-    expect([await db.deletePrefix("t/"), await countOf(db)]).toEqual([3, 0]);
-  });
 });
