@@ -15,8 +15,14 @@ export interface JointBranch {
   readonly seenBytes?: number;
 }
 
-export function isSeen({ seenBytes = 0 }: JointBranch): boolean {
-  return seenBytes > 0;
+/** It deletes any string, and leaves any other key as it is. The outcome shows what it has found, without the bytes (T26). */
+export function isBlindDeletion({ isBlind, next }: JointBranch): boolean {
+  return isBlind === true && next === null;
+}
+
+/** The outcome shows what the branch has found. */
+export function isSeen(branch: JointBranch): boolean {
+  return (branch.seenBytes ?? 0) > 0 || isBlindDeletion(branch);
 }
 
 /** What a key had right before the commit. */

@@ -7,6 +7,7 @@ import type { Key } from "../../base/key.ts";
 import type { KeyState } from "../../values/content.ts";
 import {
   type EndShare,
+  isBlindDeletion,
   isSeen,
   type JointOutcome,
   type JointRequest,
@@ -36,7 +37,7 @@ export interface SharedCommit {
   readonly transaction: Transaction;
   /** By rising groups. */
   readonly shares: readonly Portion[];
-  /** That of the highest group. */
+  /** That of the highest group, or the one with blind deletions, which no share can hold (T26). */
   readonly deciding: Portion;
   /** How long each of the shares took to be placed, and when all were. Null before that. */
   placing: { readonly ticks: number; readonly endTick: number } | null;
@@ -66,7 +67,8 @@ export class Shares {
   begin(given: Omit<CommitRequest, "primary">): void {
     const { host } = this.#parts;
     const shares = portionsOf(given.branches, host);
-    const deciding = shares.pop();
+    const blind = shares.findIndex(({ branches }) => branches.some(isBlindDeletion));
+    const [deciding] = shares.splice(blind, 1); // -1 is the last one
     assert(deciding?.branches[0] !== undefined, "a commit has keys");
     this.#primaries.take(deciding.branches[0].key, (taken) => {
       if (taken === null) {
@@ -141,7 +143,7 @@ export class Shares {
       deadlineTick,
       record: { transaction, keys: packKeys(named) },
       shareOf: null,
-      mayWait: true,
+      mayWait: shares.every(({ group }) => group < deciding.group),
       mayDecide: () => terms.mayDecide(),
       done: (outcome) => {
         deciding.outcome = outcome;
@@ -190,7 +192,9 @@ export class Shares {
     const { request, shares, deciding } = commit;
     const [witness] = [
       ...shares.flatMap(oldStampsOf),
-      ...deciding.branches.filter(isChange).map(({ key, base }) => ({ key, stamp: base.stamp })),
+      ...deciding.branches
+        .filter((one) => isChange(one) && !isBlindDeletion(one))
+        .map(({ key, base }) => ({ key, stamp: base.stamp })),
     ];
     if (witness === undefined) request.done(UNKNOWN_COMMIT);
     else {

@@ -80,8 +80,10 @@ function keysOf(branches: readonly Branch[]): Key[] {
 }
 
 /** The cost of its intents, in changed keys. */
-function changesIn({ branches, isGathered }: CommitFacts): number {
-  return isGathered === true ? Infinity : sumOf(branches, (one) => (isChange(one) ? 1 : READ_IN_CHANGES));
+function changesIn({ branches, isGathered, needsShares }: CommitFacts): number {
+  return isGathered === true || needsShares === true
+    ? Infinity
+    : sumOf(branches, (one) => (isChange(one) ? 1 : READ_IN_CHANGES));
 }
 
 function obstacleIn({ branches, pages, hasLists, isDeclined }: CommitFacts): Obstacle | null {

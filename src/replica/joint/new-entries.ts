@@ -9,10 +9,18 @@ import { EXPIRY_STEP_MS, isOutline } from "../../paxos/outline.ts";
 import { carryWindow } from "../../paxos/window.ts";
 import type { Content } from "../../values/content.ts";
 import { EntryDraft } from "../../values/draft.ts";
-import { isSeen, type JointBranch, type JointRequest, type SeenValue } from "../../values/joint-request.ts";
+import {
+  isBlindDeletion,
+  isSeen,
+  type JointBranch,
+  type JointRequest,
+  type SeenValue,
+} from "../../values/joint-request.ts";
 import { NO_EXPIRY, type TransactionalOperation } from "../../values/operation.ts";
 import { isCrowded, isOfShares, NO_FIELDS } from "../../values/transaction-fields.ts";
 import type { KeyView } from "./key-views.ts";
+
+const NO_BYTES = new Uint8Array(0);
 
 export interface NewEntries {
   readonly parts: Part[];
@@ -56,7 +64,7 @@ export function newEntriesOf(context: Context, request: JointRequest, views: rea
       made.lost.push(branch.key);
       continue;
     }
-    if (isSeen(branch)) made.seen.push({ key: branch.key, content: contentOf(base) });
+    if (isSeen(branch)) made.seen.push({ key: branch.key, content: contentOf(base, branch) });
     if (intent !== null) made.intents.push(intent);
     made.parts.push({ key: branch.key, position: base.position, entry });
     made.stamps.push((entry ?? base).version);
@@ -71,28 +79,31 @@ function losesAtIntents({ shareOf, record }: JointRequest): boolean {
   return shareOf !== null || (record !== null && isOfShares(record.transaction));
 }
 
-function contentOf(base: Entry): Content | null {
-  return base.tombstone ? null : { kind: base.kind, value: base.value, expiryMs: base.expiryMs };
+function contentOf(base: Entry, branch: JointBranch): Content | null {
+  if (base.tombstone) return null;
+  if (isBlindDeletion(branch)) return { kind: base.kind, value: NO_BYTES, expiryMs: NO_EXPIRY };
+  return { kind: base.kind, value: base.value, expiryMs: base.expiryMs };
 }
 
 /** An overwrite does not read what it replaces (P36). But the intents of a share hold the old values (G1). */
 function needsBytes({ tombstone }: Entry, { shareOf }: JointRequest, branch: JointBranch): boolean {
-  return !tombstone && (branch.isBlind !== true || isSeen(branch) || shareOf !== null);
+  return !tombstone && (branch.isBlind !== true || (branch.seenBytes ?? 0) > 0 || shareOf !== null);
 }
 
 function isPlain(base: Entry, request: JointRequest, branch: JointBranch, wallMs: number): boolean {
   if (isOutline(base) && (needsBytes(base, request, branch) || isExpired(base, wallMs + EXPIRY_STEP_MS))) return false;
   if (isExpired(base, wallMs) || base.version < branch.base.stamp) return false;
-  if (branch.isBlind === true && base.kind !== "string") return false; // only a run frees its pages (C54)
-  if (isSeen(branch) && !base.tombstone && base.value.length > (branch.seenBytes ?? 0)) return false;
+  if (!isBlindDeletion(branch)) {
+    if (branch.isBlind === true && base.kind !== "string") return false; // only a run frees its pages (C54)
+    if (isSeen(branch) && !base.tombstone && base.value.length > (branch.seenBytes ?? 0)) return false;
+  }
   return base.transactions === NO_FIELDS || (base.transactions.intents.length === 0 && !isCrowded(base.transactions));
 }
 
 /** True if the run would have been the same on this entry (T2, T22). */
-export function isBaseOf(
-  { base, needsOnlyAbsence, isBlind }: JointBranch,
-  { version, tombstone, kind }: Entry,
-): boolean {
+export function isBaseOf(branch: JointBranch, { version, tombstone, kind }: Entry): boolean {
+  const { base, needsOnlyAbsence, isBlind } = branch;
+  if (isBlindDeletion(branch)) return true;
   return version === base.stamp || (needsOnlyAbsence === true && tombstone) || (isBlind === true && kind === "string");
 }
 
@@ -120,8 +131,10 @@ function entryAbove(
   );
 }
 
-function operationOf(request: JointRequest, { key, next }: JointBranch, base: Entry): TransactionalOperation | null {
+function operationOf(request: JointRequest, branch: JointBranch, base: Entry): TransactionalOperation | null {
   const { writer, record } = request;
+  const { key, next } = branch;
+  if (isBlindDeletion(branch) && (base.tombstone || base.kind !== "string")) return null;
   if (next === "unchanged")
     return base.transactions.claim?.name === writer.name ? { kind: "release", name: writer.name } : null;
   if (key === record?.transaction.primary) return { kind: "commit", ...record, writer, finished: [], next };

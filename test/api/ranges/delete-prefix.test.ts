@@ -2,26 +2,23 @@
 import { expect, it, onTestFinished, vi } from "vitest";
 import type { Ask } from "../../../src/api/calls/backend.ts";
 import { deleteAll } from "../../../src/api/calls/delete-prefix.ts";
-import { ExecutorCalls } from "../../../src/api/node/calls.ts";
+import { Backlog } from "../../../src/api/node/backlog.ts";
 import { Deletion } from "../../../src/api/node/ranges/deletions.ts";
 import { type PlogDatabase, PlogError } from "../../../src/api/simulation.ts";
 import { clientBytes, type Key, userKey } from "../../../src/base/key.ts";
+import { Transactions } from "../../../src/executor/transactions/transactions.ts";
 import { RANKS } from "../../../src/values/key-lists.ts";
 import { withSixNodes } from "../library/six-nodes.ts";
 import { numbered, onBoth, put } from "./both.ts";
 
-const { run } = ExecutorCalls.prototype;
+const { pass } = Backlog.prototype;
 
-/** Calls `before` with the number of each batch. Returns their sizes. */
+/** Calls `before` with the number of each batch of two keys or more. Returns their sizes. */
 function watchBatches(before: (number: number) => unknown = () => undefined): number[] {
   const sizes: number[] = [];
-  const spy = vi.spyOn(ExecutorCalls.prototype, "run").mockImplementation(async function (
-    this: ExecutorCalls,
-    call,
-    prepare,
-  ) {
-    if (call.keys[0]?.includes("t/") === true) await before(sizes.push(call.keys.length));
-    return run.call(this, call, prepare);
+  const spy = vi.spyOn(Backlog.prototype, "pass").mockImplementation(async function (this: Backlog, call, run) {
+    if (call.keys.length > 1 && call.keys[0]?.includes("t/") === true) await before(sizes.push(call.keys.length));
+    return pass.call(this, call, run);
   });
   onTestFinished(() => spy.mockRestore());
   return sizes;
@@ -40,11 +37,11 @@ onBoth((test) => {
   });
 
   test("deletes nothing after its lock has ended", async (db, other) => {
-    await put(db, numbered("t/", 100));
+    await put(db, numbered("t/", 1100));
     const { fence } = await db.lock("lock");
     watchBatches((number) => number === 2 && other.delete("lock"));
-    expect([await db.deletePrefix("t/", { fence }), await countOf(db)]).toEqual([null, 100 - 16]);
-    expect([await db.deletePrefix("t/", { fence }), await countOf(db)]).toEqual([null, 100 - 16]);
+    expect([await db.deletePrefix("t/", { fence }), await countOf(db)]).toEqual([null, 550]);
+    expect([await db.deletePrefix("t/", { fence }), await countOf(db)]).toEqual([null, 550]);
     expect(await db.deletePrefix("none/", { fence })).toBe(null);
   });
 
@@ -61,7 +58,7 @@ onBoth((test) => {
   });
 
   test("says that the outcome is unknown only if it may have deleted keys", async (db) => {
-    await put(db, numbered("t/", 40));
+    await put(db, numbered("t/", 1100));
     watchBatches((number) => {
       if (number !== 2) throw new PlogError("DENIED", "refused", "not-applied");
     });
@@ -69,16 +66,71 @@ onBoth((test) => {
     await expect(db.deletePrefix("t/")).rejects.toMatchObject({ code: "DENIED", outcome: "unknown" });
   });
 
-  test("deletes one by one if a batch finds no space", async (db) => {
+  test("deletes structures one by one if their batch finds no space", async (db) => {
     const { fence } = await db.lock("lock");
     for (const options of [{}, { fence }]) {
-      await put(db, numbered("t/", 20));
-      const sizes = watchBatches(() => {
-        if ((sizes.at(-1) ?? 0) > 2) throw new PlogError("DISKFULL", "full", "not-applied");
+      for (const key of numbered("t/", 20)) await db.hash(key).set("f", "v");
+      const sizes = watchBatches((number) => {
+        if (number > 1 && (sizes.at(-1) ?? 0) > 2) throw new PlogError("DISKFULL", "full", "not-applied");
       });
       expect([await db.deletePrefix("t/", options), await countOf(db)]).toEqual([20, 0]);
       vi.restoreAllMocks();
     }
+  });
+
+  test("neither counts nor changes the keys that were deleted after their listing", async (db, other) => {
+    for (const gone of [3, 10]) {
+      const keys = numbered(`t/${gone}/`, 10);
+      await put(db, keys);
+      watchBatches(() => Promise.all(keys.slice(0, gone).map((key) => other.delete(key))));
+      expect(await db.deletePrefix(`t/${gone}/`)).toBe(10 - gone);
+      vi.restoreAllMocks();
+      await put(db, keys);
+      const found = await db.getMany(keys, { versions: true });
+      expect(found.map((one) => one?.version)).toEqual(keys.map(() => 3));
+    }
+  });
+
+  test("deletes nothing if its lock ends between the read of the fence and the commit", async (db, other) => {
+    await put(db, numbered("t/", 10));
+    const { fence } = await db.lock("lock");
+    const { commit } = Transactions.prototype;
+    const spy = vi.spyOn(Transactions.prototype, "commit");
+    onTestFinished(() => spy.mockRestore());
+    spy.mockImplementationOnce(function (this: Transactions, ...given) {
+      void other.delete("lock").then(() => commit.apply(this, given));
+    });
+    expect([await db.deletePrefix("t/", { fence }), await countOf(db)]).toEqual([null, 10]);
+  });
+
+  test("deletes large values in runs while a node lacks blind deletions", async (db) => {
+    const spy = vi.spyOn(Transactions.prototype, "allowsBlindDeletions").mockReturnValue(false);
+    onTestFinished(() => spy.mockRestore());
+    for (const key of numbered("t/", 20)) await db.set(key, "x".repeat(100_000));
+    const { fence } = await db.lock("lock");
+    const sizes = watchBatches();
+    expect([await db.deletePrefix("t/", { fence }), await countOf(db)]).toEqual([20, 0]);
+    expect(sizes.map((size) => size - 1)).toEqual([20, 16, 5, 5, 5, 5]);
+  });
+});
+
+it("reads no value from a disk, wherever its keys and its fence lie (T26)", { tags: "slow" }, async () => {
+  await withSixNodes(async (sim, node) => {
+    const reads = (): number => sim.nodes.reduce((sum, one) => sum + one.stats().diskReads, 0);
+    for (const name of ["none", "a", "b"]) await put(node, numbered(`t/${name}/`, 60));
+    for (const key of numbered("filler/", 40)) await node.set(key, "x".repeat(100_000));
+    await sim.sleep(500);
+    const before = reads();
+    expect(await node.deletePrefix("t/none/")).toBe(60);
+    for (const tag of ["a", "b"]) {
+      const { fence } = await node.lock(`{${tag}}lock`);
+      expect(await node.deletePrefix(`t/${tag}/`, { fence })).toBe(60);
+    }
+    const after = reads();
+    expect(after - before, "only a few hidden keys").toBeLessThan(6);
+    expect(await countOf(node)).toBe(0);
+    await node.get("filler/0000");
+    expect(reads(), "the old values have left the cache").toBeGreaterThan(after);
   });
 });
 

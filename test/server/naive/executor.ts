@@ -1,4 +1,5 @@
 // The real executor and the real transactions, on single keys that a test provides. Pages are kept in a map.
+import { PROTOCOL_VERSION } from "../../../src/base/levels.ts";
 import type { Clock } from "../../../src/base/clock.ts";
 import type { Key } from "../../../src/base/key.ts";
 import { Random } from "../../../src/base/random.ts";
@@ -53,6 +54,7 @@ export function naiveExecutor(
     localGroupOf: () => -1,
     groupOf: () => -1,
     allowsShares: () => false,
+    clusterLevel: () => PROTOCOL_VERSION,
     jointCommitterOf: () => null,
     announce: () => undefined,
     options: { ...DEFAULT_COMMITS, limits: { keys: 16_384, bytes: 64 << 20 } },

@@ -1,19 +1,24 @@
-/** A step of `deletePrefix` at its node: it deletes the keys of one request, in batches that each lie in one group. */
+/** A step of `deletePrefix` at its node: it deletes the keys of one request, in batches that each lie in one group (L13). */
 import type { Key } from "../../../base/key.ts";
 import { PlogError, type PlogErrorCode } from "../../../base/plog-error.ts";
+import type { BlindDeletion, Condition } from "../../../executor/blind-deletions.ts";
+import type { Commits } from "../../../executor/transactions/commits.ts";
 import type { Keyspace } from "../../../values/keyspace.ts";
-import { tokenAt } from "../../../values/lock-value.ts";
+import { decodeLock, tokenAt } from "../../../values/lock-value.ts";
 import type { HeldFence } from "../../calls/backend.ts";
 import { allWrites } from "../../calls/delete-prefix.ts";
 import type { ExecutorCalls } from "../calls.ts";
 import type { SingleKeys } from "../single-keys.ts";
 
-/** A batch loads its values. So the first one is small, and shows how many fit into the next one. */
-const BATCH_KEYS = { least: 16, most: 1024 } as const;
+/** A run loads its values. So the first one is small, and shows how many fit into the next one. */
+const BATCH_KEYS = { first: 16, most: 1024 } as const;
 /** An intent writes the old value again, which a single deletion does not. */
-const MOST_BATCH_BYTES = 1 << 20;
+const MOST_RUN_BYTES = 1 << 20;
+/** A blind deletion loses if the lock of its fence is renewed meanwhile. */
+const BLIND_TRIES = 3;
 /** A single deletion needs no space, no claim, and no readable value. */
 const OF_BATCHES: readonly PlogErrorCode[] = ["TOO_LARGE", "DISKFULL", "OOM", "CORRUPT", "BUSY"];
+const DIED: BlindDeletion = { status: "unknown", message: "the node died before it answered" };
 
 export class Deletion {
   readonly #calls: ExecutorCalls;
@@ -21,7 +26,7 @@ export class Deletion {
   readonly #fence: HeldFence | null;
   #count = 0;
   #isFenced = false;
-  #batchKeys: number = BATCH_KEYS.least;
+  #runKeys: number = BATCH_KEYS.first;
 
   constructor(calls: ExecutorCalls, single: SingleKeys, fence: HeldFence | null) {
     this.#calls = calls;
@@ -32,41 +37,68 @@ export class Deletion {
   /** Returns how many of the keys existed. Null: the fence has stopped it. An error after the first deletion has an unknown outcome. */
   async run(keys: readonly Key[]): Promise<number | null> {
     try {
-      const left = await this.#inBatches(keys);
+      const batches = await this.#calls.ask<Key[][]>(({ commits }, done) => done(this.#batchesOf(keys, commits)));
       // Without keys, only the fence is checked.
-      if (keys.length === 0) await this.#batch([]);
-      await this.#oneByOne(left);
+      if (batches.length === 0) await this.#inRun([]);
+      for (const batch of batches) if (!this.#isFenced) await this.#delete(batch);
       return this.#isFenced ? null : this.#count;
     } catch (error) {
       throw this.#count > 0 && error instanceof PlogError ? new PlogError(error.code, error.message, "unknown") : error;
     }
   }
 
+  /** A commit with other groups has a limit on its names, so long ones make smaller batches. */
+  #batchesOf(keys: readonly Key[], commits: Commits): Key[][] {
+    const checked = this.#fence === null ? [] : [this.#fence.key];
+    const fits = (batch: readonly Key[]): boolean => commits.jointGroupsOf([...batch, ...checked], Infinity) !== null;
+    const split = (batch: Key[]): Key[][] => {
+      if (batch.length <= BATCH_KEYS.most && (fits(batch) || !fits(batch.slice(0, 2)))) return [batch];
+      const half = Math.ceil(batch.length / 2);
+      return [...split(batch.slice(0, half)), ...split(batch.slice(half))];
+    };
+    const distinct = new Set(keys).difference(new Set(checked));
+    return [...Map.groupBy(distinct, (key) => commits.groupOf(key)).values()].flatMap(split);
+  }
+
+  async #delete(keys: readonly Key[]): Promise<void> {
+    let blind = await this.#blindly(keys);
+    for (let tries = 1; blind.status === "lost" && tries < BLIND_TRIES; tries++) blind = await this.#blindly(keys);
+    if (blind.status === "unknown") throw new PlogError("UNKNOWN", blind.message, "unknown");
+    if (blind.status === "ok") {
+      this.#count += blind.deleted;
+      await this.#oneByOne(await this.#inRuns(blind.structures));
+    } else await this.#oneByOne(this.#fence === null ? keys : await this.#inRuns(keys));
+  }
+
+  #blindly(keys: readonly Key[]): Promise<BlindDeletion> {
+    const { admit, enqueue, reach } = this.#calls.host;
+    const condition = this.#fence && conditionOf(this.#fence);
+    const begin = (): Promise<BlindDeletion> =>
+      new Promise((resolve) =>
+        reach<BlindDeletion>(
+          ({ executor }, done) => executor.deleteBlindly(keys, condition, done),
+          (result) => resolve(result === "down" ? { status: "declined" } : result === "died" ? DIED : result),
+        ),
+      );
+    const used = condition === null ? keys : [...keys, condition.key];
+    return admit("write", () => enqueue({ access: "write", keys: used }, begin));
+  }
+
   /** Returns the keys that must be deleted one by one. */
-  async #inBatches(keys: readonly Key[]): Promise<readonly Key[]> {
-    const groups = await this.#calls.ask<Key[][]>(({ commits }, done) =>
-      done([...Map.groupBy(keys, (key) => commits.groupOf(key)).values()]),
-    );
-    for (const group of groups) {
-      while (group.length > 0) {
-        const size = this.#batchKeys;
-        const isDone = await this.#batch(group.slice(0, size)).catch((error: unknown) => {
-          if (error instanceof PlogError && error.outcome !== "unknown" && OF_BATCHES.includes(error.code))
-            return false;
-          throw error;
-        });
-        if (this.#isFenced) return [];
-        if (!isDone) return groups.flat();
-        group.splice(0, size);
-      }
+  async #inRuns(keys: readonly Key[]): Promise<readonly Key[]> {
+    let left = keys;
+    try {
+      while (left.length > 0 && !this.#isFenced) left = left.slice(await this.#inRun(left.slice(0, this.#runKeys)));
+    } catch (error) {
+      if (!(error instanceof PlogError && error.outcome !== "unknown" && OF_BATCHES.includes(error.code))) throw error;
     }
-    return [];
+    return left;
   }
 
   async #oneByOne(keys: readonly Key[]): Promise<void> {
     if (this.#fence !== null) {
       // Calls that wait together for the key of the fence would form one batch again.
-      for (const key of keys) if (!this.#isFenced) await this.#batch([key]);
+      for (const key of keys) if (!this.#isFenced) await this.#inRun([key]);
       return;
     }
     const remove = async (key: Key): Promise<void> => {
@@ -75,8 +107,8 @@ export class Deletion {
     await allWrites(keys.map(remove));
   }
 
-  /** False: the values are too large for one batch, and nothing was deleted. */
-  async #batch(keys: readonly Key[]): Promise<boolean> {
+  /** Returns how many keys are done: all, or none if their values are too large for one run. Then the next run is smaller. */
+  async #inRun(keys: readonly Key[]): Promise<number> {
     const fence = this.#fence;
     let bytes = 0;
     const run = (keyspace: Keyspace): number | "fenced" | "large" => {
@@ -84,14 +116,18 @@ export class Deletion {
       const bytesOf = (key: Key): number =>
         keyspace.kindOf(key) === "string" ? (keyspace.parts(key).plain?.length ?? 0) : 0;
       bytes = keys.reduce((sum, key) => sum + bytesOf(key), 0);
-      if (keys.length > 1 && bytes > MOST_BATCH_BYTES) return "large";
+      if (keys.length > 1 && bytes > MOST_RUN_BYTES) return "large";
       return keys.filter((key) => keyspace.delete(key)).length;
     };
     const result = await this.#calls.run({ keys: fence === null ? keys : [...keys, fence.key], access: "write", run });
-    const fitting = Math.floor((keys.length * MOST_BATCH_BYTES) / (2 * bytes + 1));
-    this.#batchKeys = Math.max(BATCH_KEYS.least, Math.min(BATCH_KEYS.most, fitting));
+    const fitting = Math.floor((keys.length * MOST_RUN_BYTES) / (2 * bytes + 1));
+    this.#runKeys = Math.max(1, Math.min(BATCH_KEYS.most, fitting));
     if (result === "fenced") this.#isFenced = true;
     else if (result !== "large") this.#count += result;
-    return result !== "large";
+    return typeof result === "number" ? keys.length : 0;
   }
+}
+
+function conditionOf({ key, token }: HeldFence): Condition {
+  return { key, holds: (content) => content?.kind === "string" && decodeLock(content.value)?.token === token };
 }
