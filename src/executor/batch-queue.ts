@@ -5,7 +5,7 @@
 import { assert } from "../base/assert.ts";
 import type { Key } from "../base/key.ts";
 import { TransientMap } from "../base/transient-map.ts";
-import { type Batch, haveSameGroups, type Job, type KeyQueue, NO_QUEUES } from "./job.ts";
+import { areUnrelated, type Batch, haveSameGroups, type Job, type KeyQueue, NO_QUEUES } from "./job.ts";
 import { MAX_BATCH_BYTES } from "./limits.ts";
 import { LENGTH_BYTES } from "./transactions/hidden-keys.ts";
 import { type CommitOptions, GATHERING, SHARED_ROUND } from "./tuning.ts";
@@ -92,7 +92,7 @@ export class BatchQueue {
 
   #mayShare(job: Job, batch: Batch): boolean {
     if (!fits(job, batch, this.#sizes)) return false;
-    if (isGathered(job)) return true;
+    if (isGathered(job)) return keepsShares(job, batch, this.#sizes);
     const [keys, bytes] = [batch.held.length + job.keys.length, batch.bytes + (job.call.bytes ?? 0)];
     const mostKeys = this.#hasSeveralGroups() ? SHARED_ROUND.keysAcrossGroups : SHARED_ROUND.keys;
     return keys <= mostKeys && bytes <= SHARED_ROUND.bytes;
@@ -208,7 +208,9 @@ function fits(job: Job, batch: Batch, sizes: Sizes): boolean {
   if (first === undefined) return true;
   if (isAlone || first.isAlone || call.thread !== first.call.thread) return false;
   const hasRoom = held.length + keys.length <= sizes.batchKeys && bytes + (call.bytes ?? 0) <= MAX_BATCH_BYTES;
-  return hasRoom && jobs.length < sizes.batchCalls && (!isGathered(job) || keepsShares(job, batch, sizes));
+  if (!hasRoom || jobs.length >= sizes.batchCalls) return false;
+  // Calls with a common key would otherwise take turns, which costs more than intents.
+  return !isGathered(job) || !areUnrelated(jobs) || keepsShares(job, batch, sizes);
 }
 
 /** A commit beyond these sizes would take intents. */

@@ -6,7 +6,7 @@ import type { CallMessage, ReturnReason } from "../../codec/call-message.ts";
 import { type Call, type CallFailure, type CallOutcome, UNDECIDED } from "../call.ts";
 import type { Job } from "../job.ts";
 import { Guest, type GuestOwner } from "./guest.ts";
-import { CHECK_TICKS, fromText, type MessageOf, type Neighbours, silenceTicksOf } from "./parts.ts";
+import { bytesIn, CHECK_TICKS, fromText, type MessageOf, type Neighbours, silenceTicksOf } from "./parts.ts";
 import type { Routes } from "./routes.ts";
 import { isWriteBatch, runWriteBatch } from "../../values/write-batch.ts";
 
@@ -95,7 +95,8 @@ export class Guests implements GuestOwner {
 
   #callOf({ body, keys, access }: MessageOf<"call">): Call | ReturnReason {
     if (this.#stays.size >= MAX_GUESTS || this.#bytes > MAX_GUEST_BYTES) return "refused";
-    const [packed, header] = [fromText(body), { keys, access, bytes: body.length }];
+    const packed = fromText(body);
+    const header = { keys, access, bytes: bytesIn(packed) };
     if (isWriteBatch(packed)) return { ...header, run: (keyspace) => runWriteBatch(packed, keyspace) };
     try {
       return this.#parts.unpack()?.(packed, header) ?? "refused";
