@@ -2,6 +2,7 @@
  * Sockets on virtual time. As in TCP, the bytes of a connection arrive in order, wait while the way is cut, and are lost
  * only with their connection. Frames, handshakes, keepalives and reconnection are those of the product.
  */
+import { OWN_BUFFER_BYTES } from "../base/cursor.ts";
 import type { Random } from "../base/random.ts";
 import type { Acceptor, DialledAddress, Sockets, Wire, WireSink } from "../net/sockets.ts";
 import type { FaultHits, FaultKind } from "./fault-kinds.ts";
@@ -272,6 +273,7 @@ class End implements Wire {
       hits.hit("corrupt-frame");
     }
     this.#sink?.onBytes(bytes);
-    bytes.fill(SCRIBBLE);
+    // A real socket delivers no piece of this size, so its receiver takes it for the buffer of one frame, and keeps it.
+    if (bytes.length < OWN_BUFFER_BYTES) bytes.fill(SCRIBBLE);
   }
 }
