@@ -1,4 +1,6 @@
 /** The times of backups as text: in manifests, in the names of a folder's backups, and as people pass them to a restore. */
+// Builds of Node.js with the system's ICU, or without Rust, have no Temporal.
+import { z } from "zod";
 
 const MONTHS = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 const WEEKDAY = "(?:(?:mon|tue|wed|thu|fri|sat|sun),? +)?";
@@ -6,7 +8,7 @@ const MONTH = `(?<month>${MONTHS.join("|")})`;
 const TIME = String.raw`(?<hour>\d\d)(?<rest>:\d\d(?::\d\d(?:[.,]\d{1,9})?)?)(?: (?<half>AM|PM))?`;
 /** Abbreviations such as CST stand for several zones, so they count only as a comment behind an offset. */
 const OFFSET = String.raw`(?:UTC|GMT)?(?<sign>[+-])(?<hours>\d\d|\d(?!\d))(?::?(?<minutes>\d\d))?(?: [a-z]{3,5})?`;
-const ZONE = String.raw`(?:Z|UTC|GMT|${OFFSET})(?<region>\[[\w/+-]+\])?`;
+const ZONE = String.raw`(?:Z|UTC|GMT|${OFFSET})(?:\[(?<region>[\w/+-]+)\])?`;
 
 const FORMS = [
   // ISO 8601, PostgreSQL, journalctl, Go
@@ -23,6 +25,10 @@ const FORMS = [
 /** Alone, or at the end of a path. */
 const NAME = /(?:^|[\\/])(\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z)[\\/]?$/;
 
+const isoTime = z.iso.datetime({ offset: true });
+/** Such as a Temporal.Instant. */
+const instant = z.object({ epochMilliseconds: z.int() });
+
 export const TIME_ADVICE =
   "give a day, a time and a zone, such as 2027-01-31T14:05Z or 2027-01-31 15:05:30+01, or the name of a backup";
 
@@ -36,16 +42,25 @@ export function parseBefore(given: string): Before | null {
   if (name !== undefined) return { name };
   const parts = FORMS.map((form) => form.exec(text)?.groups).find((groups) => groups !== undefined);
   if (parts === undefined) return null;
-  const { year, month = "", day = "", hour, rest, half, sign, hours = "", minutes = "00", region = "" } = parts;
+  const { year, month = "", day = "", hour, rest = "", half, sign, hours = "", minutes = "00", region = "" } = parts;
   const two = (digits: string): string => digits.padStart(2, "0");
   const date = `${year}-${two(month.length === 2 ? month : String(MONTHS.indexOf(month.toLowerCase()) + 1))}-${two(day)}`;
   if (half !== undefined && (Number(hour) < 1 || Number(hour) > 12)) return null;
   const ofDay = half === undefined ? hour : two(String((Number(hour) % 12) + (/pm/i.test(half) ? 12 : 0)));
-  const iso = `${date}T${ofDay}${rest}${sign === undefined ? "Z" : `${sign}${two(hours)}:${minutes}`}`;
+  const offset = sign === undefined ? "Z" : `${sign}${two(hours)}:${minutes}`;
+  const iso = `${date}T${ofDay}${rest.replace(",", ".").padEnd(6, ":00")}${offset}`;
+  if (!isoTime.safeParse(iso).success) return null;
+  const ms = Date.parse(iso);
+  return region === "" || fitsRegion(ms, offset, region) ? ms : null;
+}
+
+/** The offset decides the time. A region with another offset at that time shows a mistake. */
+function fitsRegion(ms: number, offset: string, timeZone: string): boolean {
   try {
-    return (region === "" ? Temporal.Instant.from(iso) : Temporal.ZonedDateTime.from(iso + region)).epochMilliseconds;
+    const shown = new Date(ms).toLocaleString("en", { timeZone, timeZoneName: "longOffset" });
+    return offset === "Z" || shown.replace(/GMT$/, "GMT+00:00").endsWith(offset);
   } catch (error) {
-    if (error instanceof RangeError) return null;
+    if (error instanceof RangeError) return false;
     throw error;
   }
 }
@@ -54,19 +69,19 @@ export function parseBefore(given: string): Before | null {
 export function beforeOf(before: unknown): Before | undefined {
   if (before === undefined) return undefined;
   if (before instanceof Date && Number.isFinite(before.getTime())) return before.getTime();
-  if (before instanceof Temporal.Instant || before instanceof Temporal.ZonedDateTime) return before.epochMilliseconds;
-  const parsed = typeof before === "string" ? parseBefore(before) : null;
+  const parsed =
+    typeof before === "string" ? parseBefore(before) : (instant.safeParse(before).data?.epochMilliseconds ?? null);
   if (parsed !== null) return parsed;
   throw new TypeError(`\`before\` is a valid Date, a Temporal.Instant, or a text: ${TIME_ADVICE}`);
 }
 
 export function timeText(ms: number): string {
-  return Temporal.Instant.fromEpochMilliseconds(Math.floor(ms)).toString({ fractionalSecondDigits: 3 });
+  return new Date(Math.floor(ms)).toISOString();
 }
 
 /** For the text of `timeText`. */
 export function msOf(text: string): number {
-  return Temporal.Instant.from(text).epochMilliseconds;
+  return Date.parse(text);
 }
 
 /** The name of a backup that begins at this time. */

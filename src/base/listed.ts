@@ -1,7 +1,4 @@
-/** Lists of names for error texts and logs. */
-const LIST = new Intl.ListFormat("en-GB");
-
-/** For example "n1, n2 and n3". */
+/** A list of names for error texts and logs, such as "n1, n2 and n3". */
 export function listed(names: readonly string[]): string {
-  return LIST.format(names);
+  return names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;
 }
