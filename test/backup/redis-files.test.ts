@@ -155,6 +155,11 @@ describe("an append-only file", () => {
     );
   });
 
+  it.each([1, 10, 10_000])("with %i commands, whose line ends were changed, is damaged at its start", async (count) => {
+    const text = Buffer.from("*3\n$3\nSET\n$1\nk\n$1\nv\n".repeat(count));
+    await expect(read(fileOf(text))).rejects.toThrow(/LF alone.* at byte 0$/);
+  });
+
   it.each([
     ["eval script 0", "EVAL has an unknown effect"],
     ["mset a 1 b", "MSET lacks an argument"],

@@ -53,8 +53,8 @@ export class RdbBytes {
     return this.#source.size - this.position;
   }
 
-  damaged(why: string): DamagedRdb {
-    return new DamagedRdb(`${this.#source.name}: ${why} at byte ${this.position}`);
+  damaged(why: string, position = this.position): DamagedRdb {
+    return new DamagedRdb(`${this.#source.name}: ${why} at byte ${position}`);
   }
 
   /** Returns the next bytes. They stay valid after later calls. */

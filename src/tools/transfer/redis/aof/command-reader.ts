@@ -117,10 +117,13 @@ function readCommand(bytes: RdbBytes, begin: number): LoggedCommand | null {
 }
 
 function readLine(bytes: RdbBytes, form: RegExp, begin: number): string {
+  const { position } = bytes;
   const line = bytes.line(LONGEST_LINE);
   if (line !== null && form.test(line)) return line;
-  const isLast = line === null && bytes.remaining < LONGEST_LINE;
-  if (isLast && /^([*$]\d*|#.*)?\r?$/.test(bytes.take(bytes.remaining).toString("latin1")))
-    throw new CutOff(bytes, begin);
-  throw bytes.damaged("these bytes are no command (redis-check-aof --fix removes a damaged end)");
+  const next = line ?? bytes.take(Math.min(bytes.remaining, LONGEST_LINE)).toString("latin1");
+  if (line === null && bytes.remaining === 0 && /^([*$]\d*|#.*)?\r?$/.test(next)) throw new CutOff(bytes, begin);
+  const advice = /^([*$]\d+)?\n/.test(next)
+    ? "a line ends with LF alone, as after Git or an editor has changed the file; use the original"
+    : "redis-check-aof --fix cuts the file off there, with all later commands";
+  throw bytes.damaged(`these bytes are no command (${advice})`, position);
 }
