@@ -1,6 +1,7 @@
 /** The gate of a server, for the clients of the library: their logins, their keys and spans as commands, and refusals as PlogErrors. */
 import { clientBytes, type Key, userKey } from "../base/key.ts";
 import { PlogError } from "../base/plog-error.ts";
+import { prefixOfPattern } from "../redis/access/rights.ts";
 import type { NameSpan } from "../replica/group-names.ts";
 import type { ClientArrival, ClientRights, LogIn } from "../services/hosted-node.ts";
 import { spanOfPrefix } from "../services/keys/ranges.ts";
@@ -20,9 +21,6 @@ const CODES = {
   BUSY: "BUSY",
   FAILED: "FAILED",
 } as const;
-
-/** Behind a prefix, only a pattern that ends with a star matches it. */
-const ANY_REST = "\xff\0 any key";
 
 export function clientLogins(context: ServerContext): LogIn {
   return async (arrival) => {
@@ -70,8 +68,7 @@ function rightsOf(context: ServerContext, client: RequestClient): ClientRights {
   const { users, gate, config } = context;
   const { login, user } = client;
   const wordsOf = (command: string, on: Key | NameSpan | null): string[] => {
-    const key =
-      typeof on === "string" ? clientBytes(on) : on !== null && user !== null ? prefixAround(on, user) + ANY_REST : "0";
+    const key = typeof on === "string" ? clientBytes(on) : on !== null && user !== null ? prefixAround(on, user) : "0";
     return [...command.split(" "), key, ...(command.endsWith("streams") ? ["0"] : [])]; // an id follows each stream
   };
   const check = (refusal: AccessRefusal | null): void => {
@@ -81,8 +78,11 @@ function rightsOf(context: ServerContext, client: RequestClient): ClientRights {
     user: user?.name,
     isFree: () => !client.isDismissed && user?.rights.isFree !== false && gate.isOpenTo(client),
     isEarly: () => !users.knowsRulesOf(user) && client.ageMs < config.timeouts.requestMs,
-    permit: (command, on) => check(client.refusal(login, wordsOf(command, on))),
-    permitByRules: (command, on) => check(client.denial(wordsOf(command, on))),
+    permit: (command, on) => {
+      const words = wordsOf(command, on);
+      check(client.refusal(login, words) ?? (isSpan(on) ? client.denial(words, "prefix") : null));
+    },
+    permitByRules: (command, on) => check(client.denial(wordsOf(command, on), isSpan(on) ? "prefix" : "key")),
     rules: () => user?.rights,
     areRulesCertain: () => !client.isDismissed && users.doubtAbout(user) === null && users.knowsRulesOf(user),
     doubt: () => users.doubtAbout(user),
@@ -93,9 +93,13 @@ function rightsOf(context: ServerContext, client: RequestClient): ClientRights {
   };
 }
 
+function isSpan(on: Key | NameSpan | null): boolean {
+  return typeof on === "object" && on !== null;
+}
+
 /** A listing that left out the keys of others would look complete, so it is refused. */
 function prefixAround({ low, high }: NameSpan, { rights }: User): string {
-  const prefixes = (rights.visibleKeys(0) ?? ["*"]).flatMap((pattern) => /^([^*?[\\]*)\*$/.exec(pattern)?.[1] ?? []);
+  const prefixes = (rights.visibleKeys(0) ?? ["*"]).flatMap((pattern) => prefixOfPattern(pattern) ?? []);
   const around = prefixes.filter((prefix) => {
     const span = spanOfPrefix(userKey(prefix));
     return span.low <= low && high <= span.high;

@@ -30,6 +30,11 @@ const ALL_KEYS: Denial = { reason: "key", object: "*", rank: 2 };
 const ofDatabase = (database: number | "*"): Denial => ({ reason: "database", object: String(database), rank: 1 });
 const ofKey = (object: string, at: number): Denial => ({ reason: "key", object, rank: 2 + at });
 
+/** Undefined unless the pattern has the form `prefix*`. */
+export function prefixOfPattern(pattern: string): string | undefined {
+  return /^([^*?[\\]*)\*$/.exec(pattern)?.[1];
+}
+
 class SelectorRights {
   readonly selector: Selector;
   /** The permission for every key. */
@@ -41,7 +46,7 @@ class SelectorRights {
     this.selector = selector;
     this.general = selector.keys.find(([pattern]) => pattern === "*")?.[1] ?? 0;
     this.#patterns = selector.keys.map(([pattern, permission]) => {
-      return { pattern, prefix: /^([^*?[\\]*)\*$/.exec(pattern)?.[1], permission };
+      return { pattern, prefix: prefixOfPattern(pattern), permission };
     });
   }
 
@@ -176,6 +181,7 @@ export class Rights {
   /** The rules forbid nothing. */
   readonly isFree: boolean;
   readonly #selectors: readonly SelectorRights[];
+  #ofPrefixes: Rights | undefined;
 
   constructor(user: string, selectors: readonly Selector[]) {
     this.user = user;
@@ -207,6 +213,18 @@ export class Rights {
       if (furthest === null || denial.rank > furthest.rank) furthest = denial;
     }
     return furthest;
+  }
+
+  /**
+   * These rights with only their patterns of the form `prefix*`. What they allow for a name, one selector allows for all keys that
+   * begin with that name.
+   */
+  get ofPrefixes(): Rights {
+    const narrowed = ({ selector }: SelectorRights): Selector => ({
+      ...selector,
+      keys: selector.keys.filter(([pattern]) => prefixOfPattern(pattern) !== undefined),
+    });
+    return (this.#ofPrefixes ??= new Rights(this.user, this.#selectors.map(narrowed)));
   }
 
   /** True if the command is allowed with some arguments. */

@@ -98,10 +98,11 @@ export class RequestClient implements AnyClient {
     return obstacle === null ? null : REFUSALS[obstacle];
   }
 
-  /** Like `refusal`, but it asks only the rules of the user. */
-  denial(words: readonly string[]): AccessRefusal | null {
+  /** Like `refusal`, but it asks only the rules of the user. With "prefix", the key stands for all that begin with it. */
+  denial(words: readonly string[], reach: "key" | "prefix"): AccessRefusal | null {
     const [command, args] = this.#resolve(words);
-    return this.#denied(this.user, this.user?.rights.denial(command.rule, args, 0));
+    const rights = reach === "key" ? this.user?.rights : this.user?.rights.ofPrefixes;
+    return this.#denied(this.user, rights?.denial(command.rule, args, 0));
   }
 
   #resolve(words: readonly string[]): readonly [Command, TextArguments] {
