@@ -248,7 +248,10 @@ export class HttpListener {
         );
       case "/metrics": {
         const viewer = await optionalUser(this.#context, request, target, LOAD_COMMAND);
-        const text = metricsText(this.#context, viewer?.rights ?? null);
+        const text = metricsText(
+          this.#context,
+          viewer && { rights: viewer.rights, wantsPrefixes: query.has("prefixes") },
+        );
         return { status: 200, type: "text/plain; version=0.0.4; charset=utf-8", text };
       }
       default: {

@@ -42,7 +42,7 @@ export function mistakeInQuery({ query }: RequestTarget, known: readonly string[
 /** /livez is missing: no query changes its answer, and a refusal would make a supervisor restart a healthy node. */
 const CHECK_QUERIES = new Map([
   ["/readyz", ["verbose", "settled"]],
-  ["/metrics", []],
+  ["/metrics", ["prefixes"]],
 ]);
 
 /** Like `mistakeInQuery`, for the paths of monitoring. */

@@ -47,8 +47,14 @@ function escapeLabel(text: string): string {
   return text.replaceAll(/["\\\n]/g, (character) => (character === "\n" ? "\\n" : `\\${character}`));
 }
 
+interface LoadViewer {
+  readonly rights: Rights;
+  /** A prefix can identify a customer, and a monitoring system keeps its labels. So only a scraper that asks gets them. */
+  readonly wantsPrefixes: boolean;
+}
+
 /** `viewer` is null if the scraper may not see the causes of the load. */
-export function metricsText(context: ServerContext, viewer: Rights | null): string {
+export function metricsText(context: ServerContext, viewer: LoadViewer | null): string {
   const page = new Page();
   serverMetrics(page, context);
   if (viewer !== null) loadMetrics(page, context, viewer);
@@ -88,8 +94,8 @@ function serverMetrics(page: Page, context: ServerContext): void {
   page.histogram("plogdb_write_seconds", "Seconds from a write's arrival to its reply.", context.vitals.writeLatency);
 }
 
-function loadMetrics(page: Page, { vitals }: ServerContext, viewer: Rights): void {
-  const { users, prefixes } = shownLoad(vitals.traffic.report(), viewer);
+function loadMetrics(page: Page, { vitals }: ServerContext, viewer: LoadViewer): void {
+  const { users, prefixes } = shownLoad(vitals.traffic.report(), viewer.rights);
   for (const [field, help] of [
     ["requests", "Requests of each user, at all ports."],
     ["receivedBytes", "Bytes that each user has sent to this node."],
@@ -103,9 +109,9 @@ function loadMetrics(page: Page, { vitals }: ServerContext, viewer: Rights): voi
   page.head(
     name,
     "gauge",
-    "Operations per second on the keys of the busiest prefixes in the last minute, from a sample.",
+    "Operations per second on the keys of the busiest prefixes in the last minute, from a sample. Only in /metrics?prefixes.",
   );
-  for (const { prefix, database, operationsPerSecond } of prefixes)
+  for (const { prefix, database, operationsPerSecond } of viewer.wantsPrefixes ? prefixes : [])
     page.labelled(name, { database: String(database), prefix }, operationsPerSecond);
 }
 

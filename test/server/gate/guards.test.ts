@@ -170,7 +170,7 @@ const GUARDS: Readonly<Record<string, Guard>> = {
       expect(await shop.get("bank:1")).toMatch(DENIED);
       const [requests, received = 0, sent = 0] = (await counts()).map((count, at) => count - (before[at] ?? 0));
       expect([requests, Math.round(received / 50_000), Math.round(sent / 50_000)]).toEqual([12, 1, 10]);
-      expect(await (await cluster.fetch(0, "/metrics")).text()).toContain('{database="0",prefix="shop:"}');
+      expect(await (await cluster.fetch(0, "/metrics?prefixes")).text()).toContain('{database="0",prefix="shop:"}');
     },
   },
   "MONITOR shows its keys to those who may read them": {

@@ -37,7 +37,7 @@ it("shows a prefix only to a user who may read all its keys, and nothing to a sc
   const prefixesIn = (json: unknown): string[] =>
     (JSON.parse(String(json)) as LoadReport).prefixes.map(({ prefix }) => prefix).sort();
   const scraped = async (login: string): Promise<string[]> => {
-    const page = await request(cluster, login, "GET", "/metrics");
+    const page = await request(cluster, login, "GET", "/metrics?prefixes");
     expect(page.text).toContain("plogdb_clients ");
     return Array.from(page.text.matchAll(/prefix="(.*)"/g), ([, prefix = ""]) => prefix).sort();
   };
@@ -45,6 +45,7 @@ it("shows a prefix only to a user who may read all its keys, and nothing to a sc
   expect(prefixesIn(await run(await connected(cluster, 0, "AUTH shop pw"), "REPLICA LOAD"))).toEqual(own);
   expect(prefixesIn((await request(cluster, "shop:pw", "GET", "/v1/load")).text)).toEqual(own);
   expect(await scraped("shop:pw")).toEqual(own);
+  expect((await request(cluster, "scraper:pw", "GET", "/metrics")).text).not.toMatch(/shop\/|bank/);
   expect(await scraped("scraper:pw")).toEqual(["bank/", "bank/7/", "shop/", "shop/", "shop/7/", "shop/other/"]);
   expect([await scraped("guest:pw"), await scraped("scraper:wrong")]).toEqual([[], []]);
   await refuses(await connected(cluster, 0, "AUTH guest pw"), "REPLICA LOAD", /^NOPERM/);
@@ -52,7 +53,12 @@ it("shows a prefix only to a user who may read all its keys, and nothing to a sc
 
   const anonymous = (host: string): Promise<string> =>
     new Promise((resolve) => {
-      const target = { host: "127.0.0.1", port: cluster.servers[0]?.http?.port, path: "/metrics", headers: { host } };
+      const target = {
+        host: "127.0.0.1",
+        port: cluster.servers[0]?.http?.port,
+        path: "/metrics?prefixes",
+        headers: { host },
+      };
       get({ ...target, agent: false }, (response) => resolve(text(response)));
     });
   expect(await anonymous("localhost")).toContain('prefix="bank/7/"');
@@ -67,7 +73,7 @@ it("gives each prefix of any bytes a valid label of its own", async () => {
   const client = cluster.connect(0);
   for (const name of names)
     for (let at = 0; at < 10; at++) await client.ask("GET", Buffer.concat([name, Buffer.from("/k")]));
-  const page = await (await cluster.fetch(0, "/metrics")).text();
+  const page = await (await cluster.fetch(0, "/metrics?prefixes")).text();
   expect(Array.from(page.matchAll(/prefix="(.*)"/g), ([, label]) => label).sort()).toEqual([
     String.raw`\\x5cxff/`,
     String.raw`\\xfe/`,
