@@ -14,6 +14,9 @@ export type Secrets = readonly (string | null)[];
 
 const PLACEHOLDER =
   /\$\{.*\}|\$\(.*\)|\{\{.*\}\}|^\$(?:env:)?[A-Z][A-Z_\d]*$|^\$[a-z_]+$|^%\w+%$|^<.*>$|^`.*`$|^process\.env\b|^openssl /s;
+/** A JSON object, or the status of an HTTP response. */
+const ERROR_PAGE =
+  /^\{\s*"|^(?:HTTP\S* )?[45]\d\d:? [a-z ]+$|^(?:Internal Server Error|Service (?:Temporarily )?Unavailable|Too Many Requests)\.?$/i;
 /** Base64 has slashes too, also at its start. But it has capitals in more than one place, and no dots. */
 const PATH = /^(?:\.{1,2}|~)[/\\]|^[A-Za-z]:\\|^file:|^[a-z][a-z\d+]*:\/\/|\.(?:txt|key|secret|pem|env)$/;
 const isPath = (text: string): boolean =>
@@ -27,6 +30,7 @@ const SLIPS: readonly (readonly [isSlip: (entry: string) => boolean, problem: st
     (entry) => PLACEHOLDER.test(entry),
     "is a placeholder that nothing has replaced; give the secret itself, or use PLOGDB_SECRET or `secretFile`",
   ],
+  [(entry) => ERROR_PAGE.test(entry), "looks like the error of a web service; fetch the secret again"],
   [isPath, "looks like the place of a secret; give the secret itself, or name its file as `secretFile`"],
   [
     (entry) => /^(?:export )?(?:\w+_)?secret\s*[:=]|^-\s|^#\s|\s#(?:\s|$)/i.test(entry),
@@ -41,6 +45,21 @@ const SLIPS: readonly (readonly [isSlip: (entry: string) => boolean, problem: st
     "has an invisible character, an escaped line end, or typographic quotes; type it again",
   ],
 ];
+
+/** Each step of a change of the secret keeps one. A text that a failed job has written to the file does not. */
+export function shareSecret(one: Secrets, other: Secrets): boolean {
+  return one.some((secret) => secret !== null && other.includes(secret));
+}
+
+/** For a program that dials with the secrets of a file. Beside a list that shares none with the last one, that one is tried too. */
+export function keepingSecrets(read: () => Secrets): () => Secrets {
+  let kept: Secrets | null = null;
+  return () => {
+    const next = read();
+    if (kept === null || shareSecret(kept, next)) kept = next;
+    return [...new Set([...next, ...kept])];
+  };
+}
 
 export function parseSecrets(input: unknown): Parsed<Secrets> {
   const entries = [input].flat().flatMap((one) => (typeof one === "string" ? entriesOf(one) : ""));

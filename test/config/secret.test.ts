@@ -20,6 +20,7 @@ it.each([
   ...["{PLOGDB_SECRET}", "{SECRET:-fallback}", "(openssl rand -hex 24)", "PLOGDB_SECRET_TEXT"].map(
     (rest) => `$${rest}`,
   ),
+  ...["Service Unavailable", "503 Service Temporarily Unavailable", '{"errors":["permission denied"]}'],
   ...["%PLOGDB_SECRET_TEXT%", "{{ .Values.secret }}", "<your secret goes here>"],
   ...[
     "/run/secrets/plogdb",

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { createSecureContext, type SecureContext } from "node:tls";
 import { PlogError } from "../../base/plog-error.ts";
-import { readSecrets, type Secrets } from "../../config/secret.ts";
+import { keepingSecrets, readSecrets, type Secrets } from "../../config/secret.ts";
 import { atEachDial, type DialProof } from "../../net/dial.ts";
 import { keyOfSecret } from "../../net/secret-tls.ts";
 import type { DialledAddress } from "../../net/sockets.ts";
@@ -24,18 +24,20 @@ export function refuse(option: string, problem: string): never {
 
 /** Throws a PlogError if the files are wrong now. */
 export function proofsOf(options: ProofOptions): () => readonly DialProof[] {
-  const { secret, secretFile, tls } = options;
+  const { cluster, nodes, secret, secretFile, tls } = options;
   if (secret !== undefined && secretFile !== undefined) refuse("secretFile", "give either it or `secret`");
   if (tls !== undefined && (secret ?? secretFile) !== undefined)
     refuse("tls", "a port takes either certificates or a `secret`");
-  return atEachDial(() => read(options));
+  if (tls !== undefined)
+    return atEachDial(() => [{ context: contextOf(tls), cluster, hosts: nodes.map(({ host }) => host) }]);
+  const secrets = keepingSecrets(() => secretsOf(options));
+  return atEachDial(() => secrets().map((one) => (one === null ? null : keyOfSecret(one, cluster))));
 }
 
-function read({ cluster, nodes, secret = [null], secretFile, tls }: ProofOptions): readonly DialProof[] {
-  if (tls !== undefined) return [{ context: contextOf(tls), cluster, hosts: nodes.map(({ host }) => host) }];
-  const secrets = secretFile === undefined ? ({ ok: true, value: secret } as const) : readSecrets(secretFile);
-  if (!secrets.ok) refuse("secretFile", secrets.problem);
-  return secrets.value.map((one) => (one === null ? null : keyOfSecret(one, cluster)));
+function secretsOf({ secret = [null], secretFile }: ProofOptions): Secrets {
+  if (secretFile === undefined) return secret;
+  const read = readSecrets(secretFile);
+  return read.ok ? read.value : refuse("secretFile", read.problem);
 }
 
 function contextOf(tls: NonNullable<ProofOptions["tls"]>): SecureContext {

@@ -7,6 +7,7 @@ import { readFile } from "node:fs/promises";
 import { isDeepStrictEqual } from "node:util";
 import type { Logger } from "pino";
 import type { Clock } from "../../base/clock.ts";
+import { shareSecret } from "../../config/secret.ts";
 import { OpenError } from "../common/open-error.ts";
 import { type NodeSecrets, type SecretSettings, secretsOf } from "../common/tls.ts";
 import { certificatesOf, checkFiles, type Files, type Names, pathsOf, SECTIONS } from "./certificates.ts";
@@ -14,6 +15,8 @@ import type { Vitals } from "./vitals.ts";
 
 /** Files count when they are equal at two looks in a row, so that their writer has ended. */
 const LOOK_MS = 1000;
+const SHARES_NONE =
+  "the file has none of the present secrets; list the new secret beside the old one first, or reload or restart the node";
 
 export interface CertificateUser {
   readonly config: () => Files & Names & SecretSettings;
@@ -51,6 +54,7 @@ function watchSecrets(secrets: NodeSecrets, user: CertificateUser): void {
   const use = (): void => {
     const next = secretsOf(config());
     if (next === null || isDeepStrictEqual(next, secrets.inUse)) return;
+    if (!shareSecret(next, secrets.inUse)) throw new OpenError("CONFIG", `secretFile: ${SHARES_NONE}`);
     secrets.renew(next);
     log.info("secretFile: the node uses the changed secrets");
   };

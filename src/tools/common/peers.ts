@@ -1,6 +1,6 @@
 /** How a tool finds a cluster that has no configuration file, and proves itself at the ports of its peers. */
 import type { NodeEntry } from "../../config/index.ts";
-import { parseSecrets, readSecrets, type Secrets } from "../../config/secret.ts";
+import { keepingSecrets, parseSecrets, readSecrets, type Secrets } from "../../config/secret.ts";
 import { dialled } from "../../config/value-shapes.ts";
 import type { Placement } from "../../map/index.ts";
 import { atEachDial, type DialProof, type Trust } from "../../net/dial.ts";
@@ -48,7 +48,8 @@ export function peerProofOf(options: PeerOptions & ClientCertificate): Pick<Acce
     };
     return { tls: atEachDial(() => [trust()]), usesPeers: true };
   }
-  const keys = (): DialProof[] => secretsOf(secretFile).map((one) => (one === null ? null : keyOfSecret(one, cluster)));
+  const secrets = keepingSecrets(() => secretsOf(secretFile));
+  const keys = (): DialProof[] => secrets().map((one) => (one === null ? null : keyOfSecret(one, cluster)));
   return { tls: atEachDial(keys), usesPeers: true };
 }
 

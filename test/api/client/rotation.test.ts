@@ -2,10 +2,12 @@
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ConnectionOptions } from "node:tls";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { sessionsOf } from "../../../src/api/sessions/sessions.ts";
 import { loadConfig } from "../../../src/config/index.ts";
+import { keepingSecrets } from "../../../src/config/secret.ts";
 import { type ClientOptions, connect, type PlogClient } from "../../../src/index.ts";
+import { silent } from "../../server/harness.ts";
 import { canMakeCertificates, Certificates } from "../../support/certificates.mjs";
 import { PATIENT_MS } from "../../support/patience.mjs";
 import { RespClient } from "../../support/resp-client.mjs";
@@ -134,6 +136,25 @@ it("changes the secret of nodes in programs by their file, all at once", { tags:
   isOver = true;
   await load;
   expect(await db.increment("n", 0)).toBe(BigInt(added));
+});
+
+it("keeps its secret while the file has another text, at a node and at its client", { tags: "slow" }, async () => {
+  const secretFile = join(temporaryDirectory(), "secret");
+  const failure = "the vault is sealed";
+  writeFileSync(secretFile, OLD);
+  const cluster = await start(1, { secretFile });
+  const db = await client(cluster.peers, { secretFile });
+  const warnings = vi.spyOn(silent, "warn");
+  onTestFinished(() => warnings.mockRestore());
+  writeFileSync(secretFile, failure);
+  await expect.poll(() => warnings.mock.calls.join(), PATIENT).toContain("none of the present secrets");
+  await expect(client(cluster.peers, { secret: failure })).rejects.toMatchObject({ code: "DENIED" });
+  await (await client(cluster.peers, { secret: OLD })).set("key", "value");
+  expect(String(await db.get("key"))).toBe("value");
+  const read = keepingSecrets(
+    vi.fn().mockReturnValueOnce([OLD]).mockReturnValueOnce([failure]).mockReturnValue([NEW, OLD]),
+  );
+  expect([read(), read(), read()]).toEqual([[OLD], [failure, OLD], [NEW, OLD]]);
 });
 
 it("gives a running cluster its first secret", { tags: "slow" }, async () => {
