@@ -70,6 +70,15 @@ export interface ReserveMessage extends UsedReserve {
   readonly type: "reserve";
 }
 
+/**
+ * Whether the sender has a majority with enough space, while the receiver lacks space. The receiver may not reach that
+ * majority itself. It is advice, and needs protocol 20 (D12).
+ */
+export interface NeedMessage {
+  readonly type: "need";
+  readonly decidesWithoutReceiver: boolean;
+}
+
 /** All nodes of the cluster support this level (P35). */
 export interface LevelMessage {
   readonly type: "level";
@@ -154,6 +163,7 @@ export type ControlMessage =
   | StandingMessage
   | WindowMessage
   | ReserveMessage
+  | NeedMessage
   | LevelMessage
   | BindingMessage
   | MapQueryMessage
@@ -192,6 +202,7 @@ const FORMAT = messages<ControlMessage>({
   window: record({ bytes: varint }),
   "load-heartbeat": record({ sentTick: varint, hasClients: flag, waitUs: varint }),
   reserve: record({ disk: varint, memory: varint }),
+  need: record({ decidesWithoutReceiver: flag }),
 });
 
 export const encodeControl = FORMAT.write;

@@ -243,6 +243,7 @@ export const CONTROLS = byType<ControlMessage>({
   "positions-reply": fc.record({ query: wide, doubted: targets }),
   window: fc.record({ bytes: wide }),
   reserve: fc.record({ disk: wide, memory: wide }),
+  need: fc.record({ decidesWithoutReceiver: fc.boolean() }),
   heartbeat: fc.record({ sentTick: wide }),
   "load-heartbeat": fc.record({ sentTick: wide, hasClients: fc.boolean(), waitUs: wide }),
   "timed-reply": fc.record({ ...heartbeatReply, wallMs: wide }),

@@ -28,7 +28,7 @@ export type Reserve = "untouched" | "open" | "saved" | "used-up";
 
 /**
  * Which replicas a majority needs.
- * - "peers-suffice": the peers with enough space are a majority.
+ * - "peers-suffice": the peers with enough space are a majority, as this replica or one of them sees it.
  * - "needs-this": they are not. So while this replica is full, only work for the reserve reaches it.
  * - "needs-lacking-peer": besides, every majority has a full peer that may lack keys.
  */
@@ -39,6 +39,8 @@ export interface VotingPeer {
   readonly standing: { readonly space: SpaceLevel; readonly isBehind: boolean };
   readonly usedReserve: UsedReserve;
   readonly windowBytes: number;
+  /** It has reported a majority with enough space, which this replica may not reach. */
+  readonly decidesWithoutUs?: boolean;
 }
 
 /** What a replica may still spend on keys of which it has no record, once its memory is full (D37). */
@@ -250,8 +252,11 @@ function groupLevelOf(report: PeersReport): SpaceLevel {
   return isMajority(report, (peer) => !lacksDisk(peer.standing.space)) ? "no-memory" : "full";
 }
 
+/** Behind a broken link, a peer can go on adding data. A replica that took itself for needed would store those in its reserve. */
 function needOf(report: PeersReport): Need {
-  if (report.votingPeers.filter(hasEnough).length >= majorityOf(report.replicas)) return "peers-suffice";
+  const roomy = report.votingPeers.filter(hasEnough);
+  if (roomy.length >= majorityOf(report.replicas) || roomy.some(({ decidesWithoutUs }) => decidesWithoutUs))
+    return "peers-suffice";
   const needsLacking = isMajority(report, () => true) && !isMajority(report, (peer) => !mayLackKeys(peer));
   return needsLacking ? "needs-lacking-peer" : "needs-this";
 }

@@ -1,8 +1,8 @@
 /**
  * A workload of the profiles "filling" and "memory": a queue in a large structure fills the nodes. Consumers then drain it
- * while a producer keeps trying, and must get each acknowledged job once. If only one node is full, another one dies first:
- * each deletion must then be applied or refused, expired keys must be absent or refused, and consumers must get jobs. At last
- * every node takes writes and has all keys, without an operator.
+ * while a producer keeps trying, and must get each acknowledged job once. If only one node is full, its link to a
+ * peer breaks first, which must not cost its reserve. Then that peer dies: each deletion must be applied or refused, expired
+ * keys must be absent or refused, and consumers must get jobs. At last every node takes writes and has all keys, without an operator.
  */
 import { clientBytes, type Key } from "../../../src/base/key.ts";
 import { runTask, type Task, waitFor, waitForAll } from "../../../src/base/task.ts";
@@ -45,6 +45,9 @@ const LEFT = { diskBytes: 5 << 20, memoryBytes: 500 << 10 };
 const HORIZON_RECORD = /^(nrange|chorizon)-/;
 const JOBS_BESIDE_DEAD = 6;
 const TTL_MS = 3000;
+/** `keptBytes`: the headroom that producers leave in a store of the profile. They write more than that. */
+const BEHIND_LINK = { keptBytes: 3 << 19, slackBytes: 256 << 10, bytes: 2 << 20, noticeMs: 2500 };
+export const BROKEN_LINK_COUNT = "writes beside a full node with a broken link";
 /** Their names are more than a full node still takes from its peers. */
 const EXPIRING = Array.from({ length: 28 }, (_, at) => `token:${at}:`.padEnd(16_000, "k"));
 /** The full node lacks the last ones, and these alone are more than its reserve. */
@@ -113,8 +116,11 @@ export class BacklogWorkload implements Workload {
     const further = isUnequal() ? oneOf(this.#world.random, [0, 25]) : 0;
     for (let count = 0; count < further; count++) yield* this.#produce(roomy()[0]);
     const [survivor, victim] = roomy();
-    if (hosts.length === 3 && isUnequal() && survivor !== undefined && victim !== undefined)
+    const full = hosts.find(isFullHost);
+    if (hosts.length === 3 && isUnequal() && survivor !== undefined && victim !== undefined && full !== undefined) {
+      if (!this.#fillsMemory) yield* this.#writeBehindBrokenLink(full, victim, survivor);
       yield* this.#deleteWithout(victim, survivor);
+    }
     this.#waitsFor = "the consumers do not drain the queue";
     const workers = [this.#keepProducing(), this.#consume(), this.#consume(), this.#consume()];
     yield* waitForAll<unknown>(workers.map((task) => (done) => runTask(this.#clock, task, done)));
@@ -279,6 +285,28 @@ export class BacklogWorkload implements Workload {
       if (seen.includes("-")) this.#world.count("expired key beside a dead node");
     }
     this.#besideDead = null;
+  }
+
+  /** The full node reaches only `bridge`, which decides writes with `far` (D12). */
+  *#writeBehindBrokenLink(full: Host, far: Host, bridge: Host): Task<void> {
+    const { cluster, random } = this.#world;
+    this.#waitsFor = "writes beside a broken link do not end";
+    const headroom = (): number => full.process?.store?.headroomBytes() ?? 0;
+    const leastBytes = Math.min(headroom(), BEHIND_LINK.keptBytes) - BEHIND_LINK.slackBytes;
+    const heal = [cluster.network.cut([full.id], [far.id]), cluster.network.cut([far.id], [full.id])];
+    yield* this.#pause(BEHIND_LINK.noticeMs);
+    const value = "v".repeat(oneOf(random, [8000, 32_000]));
+    const keys = Array.from({ length: Math.ceil(BEHIND_LINK.bytes / value.length) }, (_, at) => `bridged:${at}`);
+    for (const key of keys) yield* this.#ask([["SET", key, value]], bridge);
+    this.#world.count(BROKEN_LINK_COUNT);
+    if (headroom() < leastBytes)
+      this.#world.report(
+        "backlog",
+        `writes that others decide have left ${headroom()} bytes of the reserve of ${full.id}`,
+      );
+    for (const key of keys) yield* this.#ask([["DEL", key]], bridge);
+    for (const run of heal) run();
+    yield* this.#pause(BEHIND_LINK.noticeMs);
   }
 
   /** The full node lacks some of these keys, and becomes part of every majority. */

@@ -3,6 +3,7 @@
  * begins late. A write gets OK or DISKFULL, and a read at another node agrees with that. Lists and deletions work, WAIT
  * counts only stored copies, and FLUSHALL brings the space back. Other seeds run backlog.ts.
  */
+import { Majority } from "../../../src/replica/peers/majority.ts";
 import { SteadyCopies } from "../../../src/services/monitoring/steady-copies.ts";
 import { REQUEST_MS } from "../../../src/sim/nodes.ts";
 import { NativeStore } from "../../../src/storage/native/native-store.ts";
@@ -12,7 +13,7 @@ import { oneOf } from "../draw.ts";
 import { around } from "../swarm/mutants/replaced.ts";
 import { SimulatedServer, type Words } from "./connections/server.ts";
 import { type Client, HEALTHY, type Profile, type Workload, type World } from "./profile.ts";
-import { BACKLOG_COUNTS, BacklogWorkload } from "./backlog.ts";
+import { BACKLOG_COUNTS, BacklogWorkload, BROKEN_LINK_COUNT } from "./backlog.ts";
 
 /** SMALL is the least size that the manual gives for a node with peers. In a smaller store, merge can take all the headroom. */
 const [ALONE, SMALL, LARGE] = [16 << 20, 64 << 20, 80 << 20];
@@ -185,13 +186,28 @@ export const FILLING: Profile = {
   }),
   workload: (world) => new (world.plan.hasBacklog === true ? BacklogWorkload : FillingWorkload)(world),
   cheapSeed: 731_953_889,
-  mustOccur: ["read after OK", "read after DISKFULL", "KEYS", "DEL", "WAIT", "FLUSHALL", ...BACKLOG_COUNTS],
+  mustOccur: [
+    "read after OK",
+    "read after DISKFULL",
+    "KEYS",
+    "DEL",
+    "WAIT",
+    "FLUSHALL",
+    ...BACKLOG_COUNTS,
+    BROKEN_LINK_COUNT,
+  ],
   mutants: [
     {
       name: "no-margin-for-values-under-way",
       rule: "D12",
       plan: { hasBacklog: false },
       apply: around(NativeStore, "headroomBytes", (original, _all, store) => (store.isLowOnSpace() ? 0 : original())),
+    },
+    {
+      name: "needed-by-own-view",
+      rule: "D12",
+      plan: { nodes: 3, capacityBytes: SMALL, firstCapacities: [LARGE, LARGE], mostFlushUs: 200, hasBacklog: true },
+      apply: around(Majority, "decidesWithout", () => false),
     },
     {
       name: "wait-counts-full-store",

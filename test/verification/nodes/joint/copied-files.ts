@@ -1,18 +1,19 @@
 /**
  * An operator copies the files of a node, which runs or is stopped for that. Later the node, or all nodes, lose their power,
  * and the copy is put back. The node recognizes it as one (D47). At most the peers that it has met in between know that it is old (P29).
+ * After a power failure of all, a second node can start on a copy too, which lacks nothing.
  */
 import type { Random } from "../../../../src/base/random.ts";
 import type { Host, SimulatedNodes } from "../../../../src/sim/nodes.ts";
 import { oneOf, shuffled } from "../../draw.ts";
 
-export const COPY_COUNTS = ["recognized copy", "recognized copy after a power failure of all"];
+export const COPY_COUNTS = ["recognized copy", "recognized copy after a power failure of all", "two copies at once"];
 
 const LOOK_US = 10_000;
 
 const copies = new WeakSet<Host["disk"]>();
 
-/** A simulated disk has no file, so this stands in for what the engine finds. A run puts one copy back at most. */
+/** A simulated disk has no file, so this stands in for what the engine finds. A run puts copies back once at most. */
 export function isCopy(disk: Host["disk"]): boolean {
   return copies.has(disk);
 }
@@ -56,10 +57,11 @@ export class CopiedFiles {
       for (const one of stopped) cluster.kill(one, "silent");
       for (const run of heal) run();
       cluster.trace.log(`fault: a copy of the files of ${host.id} is put back`);
-      host.disk = copy;
-      copies.add(copy);
-      this.#arena.onLost(host);
-      for (const name of COPY_COUNTS.slice(0, isTotal ? 2 : 1)) this.#arena.count(name);
+      this.#useCopy(host, copy);
+      // Beside a second copy, the first counts as current unless a peer remembers a later start of its node.
+      const second = isTotal && isStopped && random.chance(0.6) ? cluster.host(oneOf(random, others)) : null;
+      if (second !== null) this.#useCopy(second, second.disk.copy());
+      for (const name of COPY_COUNTS.slice(0, second !== null ? 3 : isTotal ? 2 : 1)) this.#arena.count(name);
       for (const one of stopped) {
         const mostUs = one === host || unaware.includes(one.id) ? 20_000 : oneOf(random, [20_000, 600_000, 600_000]);
         cluster.time.after(random.below(mostUs), () => cluster.start(one));
@@ -70,6 +72,12 @@ export class CopiedFiles {
       () => hasMetAll(host, unaware),
       () => cluster.time.after(random.below(oneOf(random, [50_000, 500_000])), putBack),
     );
+  }
+
+  #useCopy(host: Host, copy: Host["disk"]): void {
+    host.disk = copy;
+    copies.add(copy);
+    this.#arena.onLost(host);
   }
 
   #isWhole(): boolean {

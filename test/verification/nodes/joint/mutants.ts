@@ -1,4 +1,4 @@
-/** Each mutant breaks one rule of docs/internals/joint-commits.md in the real code. A scene catches all but the last. */
+/** Each mutant breaks one rule of docs/internals/joint-commits.md in the real code. A scene catches most. */
 import type { Commit, Ruling } from "../../../../src/codec/joint.ts";
 import { absentEntry } from "../../../../src/paxos/entry.ts";
 import { emptyPLog } from "../../../../src/paxos/plog.ts";
@@ -22,6 +22,7 @@ import { RecordWriter } from "../../../../src/replica/loop/record-writer.ts";
 import { all, around } from "../../swarm/mutants/replaced.ts";
 import { writesWhileFrozen } from "../../swarm/mutants/unasserted.ts";
 import type { NodesMutant } from "../profile.ts";
+import { oldCopyBesideWholeOne, reportsLostVotes, TWO_COPIES } from "./two-copies.ts";
 import * as scenes from "./scenarios.ts";
 import { A, B, C, reads, writes } from "./scene.ts";
 
@@ -274,4 +275,6 @@ export const JOINT_MUTANTS: readonly NodesMutant[] = [
   { name: "joint-undoes-deletion", rule: "F19", apply: writesWhileFrozen },
   // So do the copies of copied-files.ts.
   { name: "joint-copy-testifies-at-random", rule: "P30", apply: around(JointRecovery, "mayDeny", () => true) },
+  { name: "joint-lost-votes-reported-at-random", rule: "P29", plan: TWO_COPIES, apply: reportsLostVotes },
+  { name: "joint-lost-votes-reported", rule: "P29", scenario: oldCopyBesideWholeOne, apply: reportsLostVotes },
 ];
