@@ -14,6 +14,7 @@ import { runServer } from "../server-command.ts";
 import { nodeIn } from "./cluster-admin.ts";
 import { ReplaceEvidence } from "../../tools/replace/evidence.ts";
 import { deleteVolumes, newStoresOf, setAside, volumesInTheWay } from "../../tools/replace/old-data.ts";
+import { OldVolumes } from "../../tools/replace/old-volumes.ts";
 import { type Ask, stopNode } from "../../tools/replace/stop-node.ts";
 
 const ASK_MS = 5000;
@@ -25,6 +26,7 @@ export async function replaceDisks(options: AdminOptions, id: string, output: Ou
   if (own.nodeId !== id) {
     throw new CommandError(EXIT.usage, `${config} is the configuration of ${own.nodeId}; name that of ${id}`);
   }
+  const old = new OldVolumes(own);
   const inTheWay = volumesInTheWay(own);
   // The start checks that too, but only after the deletion.
   if (inTheWay.length > 0) checkConfig(own);
@@ -47,16 +49,20 @@ export async function replaceDisks(options: AdminOptions, id: string, output: Ou
   }));
   // The end of one worker stops all. So the first call waits for all their stores, and the others only confirm it.
   const data = local.flatMap((node) => node.data);
+  old.checkUnchanged();
   for (const node of local) await stopNode({ ...node, data }, ask, output);
-  if (inTheWay.length === 0) for (const path of own.data) setAside(path, output);
-  else {
-    // Again after the stop: if the command runs on two machines at once, at least one finds the other missing. And
-    // the node may have taken part in writes until now.
-    await evidence.demand(
-      `The old data are unchanged, and ${id} is stopped: start it on its old disks, or repeat the command`,
-    );
-    output.line("the new store needs the space of the old one, and the other nodes hold every key");
-    await deleteVolumes(inTheWay, own.data, output);
+  {
+    using locked = old.lock();
+    if (inTheWay.length === 0) for (const path of locked.directories) setAside(path, output);
+    else {
+      // Again after the stop: if the command runs on two machines at once, at least one finds the other missing. And
+      // the node may have taken part in writes until now.
+      await evidence.demand(
+        `The old data are unchanged, and ${id} is stopped: start it on its old disks, or repeat the command`,
+      );
+      output.line("the new store needs the space of the old one, and the other nodes hold every key");
+      await deleteVolumes(inTheWay, locked, own.data, output);
+    }
   }
   output.event("replaced", { node: id });
   output.line(

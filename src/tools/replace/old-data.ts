@@ -1,7 +1,5 @@
 /** The data that `plogdb cluster replace` finds on the disks of its machine. This file knows nothing of other nodes. */
 import {
-  closeSync,
-  constants,
   existsSync,
   fsyncSync,
   ftruncateSync,
@@ -16,25 +14,20 @@ import { join } from "node:path";
 import { formatSize, type ServerConfig } from "../../config/index.ts";
 import { countInDirectory, workerConfigs } from "../../config/workers.ts";
 import { makeDirectory } from "../../storage/make-directory.ts";
-import { loadAddon } from "../../storage/native/addon.ts";
 import type { FoundVolume } from "../../storage/native/disk-tools.ts";
 import { VOLUME_FILE } from "../../storage/native/open-native.ts";
 import { deviceBytesOf } from "../../storage/places/disks.ts";
 import { existingAbove, mountOf, realPlaceOf } from "../../storage/places/mounts.ts";
-import { CommandError, EXIT } from "../common/exit.ts";
 import type { Output } from "../common/output.ts";
-import { isBlockDevice, openTarget } from "../disk/target.ts";
+import { isBlockDevice } from "../disk/target.ts";
 import { clearForVolume, withProgress } from "../disk/zeros.ts";
 import { volumesOf } from "./check-disks.ts";
+import { type LockedVolumes, refuse } from "./old-volumes.ts";
 
 /** A file that grows must have space for ten free extents (D12). */
 const RESERVE_BYTES = 640 << 20;
 /** A repair writes each key twice. */
 const REPAIR_FACTOR = 2;
-
-function refuse(why: string): never {
-  throw new CommandError(EXIT.data, `${why}. The old data are unchanged`);
-}
 
 function allocatedBytes({ path }: FoundVolume): number {
   return (statSync(path, { throwIfNoEntry: false })?.blocks ?? 0) * 512;
@@ -132,40 +125,34 @@ export function newStoresOf(config: ServerConfig): NewStore[] {
   }));
 }
 
-/** Deletes nothing unless it can lock all volumes. A file that `data` names itself stays, with a length of 0. */
+/** A file that `data` names itself stays, with a length of 0. */
 export async function deleteVolumes(
   volumes: readonly FoundVolume[],
+  { descriptors }: LockedVolumes,
   data: readonly string[],
   output: Output,
 ): Promise<void> {
-  const opened = new Map<FoundVolume, number>();
-  try {
-    for (const volume of volumes) {
-      const fd = openTarget(volume.path, constants.O_RDWR);
-      opened.set(volume, fd);
-      if (!loadAddon().tryLock(fd)) refuse(`${volume.path} is in use by a store`);
-    }
-    for (const [{ path, wantedBytes, format }, fd] of opened) {
-      if (!isBlockDevice(path)) ftruncateSync(fd, 0);
-      else if (format !== undefined)
-        await withProgress(
-          `erasing ${path}`,
-          () => false,
-          (newPart) => clearForVolume(path, wantedBytes, newPart()),
-        );
-      fsyncSync(fd);
-      if (!data.includes(path) && lstatSync(path).isFile()) rmSync(path);
-      if (format === undefined) continue;
-      output.event("deleted", { path });
-      output.line(`the old data in ${path} are deleted`);
-    }
-  } finally {
-    for (const fd of opened.values()) closeSync(fd);
+  const locked = volumes.map((volume) => ({
+    ...volume,
+    fd: descriptors.get(volume.path) ?? refuse(`${volume.path} has vanished, or can no longer be read`),
+  }));
+  for (const { path, wantedBytes, format, fd } of locked) {
+    if (!isBlockDevice(path)) ftruncateSync(fd, 0);
+    else if (format !== undefined)
+      await withProgress(
+        `erasing ${path}`,
+        () => false,
+        (newPart) => clearForVolume(path, wantedBytes, newPart()),
+      );
+    fsyncSync(fd);
+    if (!data.includes(path) && lstatSync(path).isFile()) rmSync(path);
+    if (format === undefined) continue;
+    output.event("deleted", { path });
+    output.line(`the old data in ${path} are deleted`);
   }
 }
 
 export function setAside(path: string, output: Output): void {
-  if (!existsSync(path) || !statSync(path).isDirectory()) return;
   // A link or mount point must stay, or the new data would land on the disk above it.
   const real = realPlaceOf(path);
   const stays = lstatSync(path).isSymbolicLink() || mountOf(real).point === real;
@@ -177,7 +164,9 @@ export function setAside(path: string, output: Output): void {
     makeDirectory(aside);
     const isOfStore = (name: string): boolean =>
       name === VOLUME_FILE || name === `${VOLUME_FILE}.mark` || countInDirectory(name) !== null;
-    for (const name of readdirSync(path).filter(isOfStore)) renameSync(join(path, name), join(aside, name));
+    // The volume goes after its mark, because its lock keeps other runs away from both.
+    const names = readdirSync(path).filter(isOfStore).sort().reverse();
+    for (const name of names) renameSync(join(path, name), join(aside, name));
   } else renameSync(path, aside);
   output.event("set-aside", { from: path, to: aside });
   output.line(`the old data are in ${aside}; delete them when the node votes`);

@@ -1,18 +1,29 @@
 // Goal: a node gets other disks without space for a second store, and its old data go only if the others hold every key.
 // Method: real processes. Volumes that `data` names themselves cannot be set aside: loop devices, or else files.
-import { appendFileSync, existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { openStore } from "../../../src/api/storage.ts";
 import type { ClusterMap } from "../../../src/map/index.ts";
 import { whyIrreplaceable } from "../../../src/tools/replace/other-copies.ts";
 import { LoopDevice, loopDevicesWork } from "../../storage/loop-device.ts";
-import { Cluster, type ClusterNode, runCommand, startCommand } from "../../support/cluster.mjs";
+import { Cluster, type ClusterNode, LONG, runCommand, SEED, startCommand } from "../../support/cluster.mjs";
 import { PATIENT } from "../../support/patience.mjs";
-import { until } from "../../support/processes.mjs";
+import { pause, until } from "../../support/processes.mjs";
 import { temporaryDirectory } from "../../support/temporary-directory.ts";
 import { extentBytesOf, loadConfig } from "../../../src/config/index.ts";
 import { newStoresOf } from "../../../src/tools/replace/old-data.ts";
+import { OldVolumes } from "../../../src/tools/replace/old-volumes.ts";
+import { Random } from "../../../src/base/random.ts";
 
 const KEYS = Array.from({ length: 30 }, (_, i) => `key${i}`);
 const GROUP = { number: 0, isAdded: false, space: 0, members: ["n1", "n2", "n3"], past: [] };
@@ -28,6 +39,12 @@ function newDisk(): string {
   const file = join(temporaryDirectory(), "disk");
   writeFileSync(file, "");
   return file;
+}
+
+function socketsOf(pid: number): number {
+  const folder = `/proc/${pid}/fd`;
+  const isSocket = (fd: string): boolean => statSync(join(folder, fd), { throwIfNoEntry: false })?.isSocket() === true;
+  return readdirSync(folder).filter((fd) => Number(fd) > 2 && isSocket(fd)).length;
 }
 
 function useDisks({ plan }: ClusterNode, ...disks: string[]): void {
@@ -62,6 +79,24 @@ it.each([64, 100])("knows the extents of an old store of %d MiB, so that its lik
   expect(newStoresOf(config)).toMatchObject([{ oldExtentBytes: extentBytesOf(mib << 20) }]);
 });
 
+it("touches only the store that it has found at its start, and keeps nodes away meanwhile (C58)", async () => {
+  const { plan } = (await planned(1)).node(0);
+  const config = loadConfig(plan.configFile, {}, {});
+  const open = () => openStore({ path: plan.dataDir, size: "64MiB", name: config.nodeId });
+  const store = await open();
+  const old = new OldVolumes(config);
+  expect(() => old.lock()).toThrow("is in use");
+  await store.close();
+  {
+    using locked = old.lock();
+    expect(locked.directories).toEqual([plan.dataDir]);
+    await expect(open()).rejects.toMatchObject({ code: "locked" });
+  }
+  rmSync(plan.dataDir, { recursive: true });
+  await (await open()).close();
+  expect(() => old.lock()).toThrow("another run has replaced the disks");
+});
+
 describe("the disks of a node", { tags: "slow" }, () => {
   it("are replaced and added in place, but not while another node is missing", async () => {
     const [kept, lost, spare, added] = [newDisk(), newDisk(), newDisk(), newDisk()];
@@ -93,6 +128,43 @@ describe("the disks of a node", { tags: "slow" }, () => {
     });
     await n1.kill();
     for (const key of KEYS) expect(await n3.insist(["STRLEN", key])).toBe(key.length);
+  });
+
+  it(`stay with their node when a stalled run continues after a second one (PLOGDB_SEED=${SEED})`, async () => {
+    const cluster = await planned(3);
+    const n3 = cluster.node(2);
+    const random = new Random(SEED);
+    const replace = () => startCommand(["cluster", "replace", "n3", "--config", n3.plan.configFile], cluster.dir);
+    const hasAllKeys = async (): Promise<boolean> => {
+      const { mode, loss, keys } = await n3.report(["REPLICA", "STATUS"]);
+      return mode === "voter" && !loss.restoring && keys >= KEYS.length;
+    };
+    await cluster.startAll();
+    for (let round = 0; round < (LONG ? 8 : 2); round++) {
+      const running = n3.process;
+      const first = replace();
+      // It stalls while it asks the other nodes, or between the stop of the node and the start of the new one.
+      if (round % 2 === 0) await until("the command has connected", () => socketsOf(first.pid) > 0);
+      else await running?.exited;
+      await pause(random.below(20));
+      first.child.kill("SIGSTOP");
+      const second = replace();
+      await until(
+        "the second run has ended or replaced the disks",
+        () => !second.running || second.stdout.includes("empty disk"),
+      );
+      const isRefused = !second.running; // the first one holds the locks, or has started the node
+      n3.process = isRefused ? first : second;
+      if (isRefused) first.child.kill("SIGCONT");
+      await n3.serving();
+      for (const key of KEYS) await n3.insist(["SET", key, `${round}`]);
+      await until("n3 votes with all keys", hasAllKeys);
+      const volume = statSync(join(n3.plan.dataDir, "volume.plog")).ino;
+      first.child.kill("SIGCONT");
+      if (!isRefused) expect(await first.exited).not.toBe(0);
+      expect([n3.alive, statSync(join(n3.plan.dataDir, "volume.plog")).ino]).toEqual([true, volume]);
+      for (const key of KEYS) expect(String(await n3.insist(["STRLEN", key]))).toBe("1");
+    }
   });
 
   it("stay if the new ones are too small for the largest value or for the keys", async () => {
