@@ -3,11 +3,11 @@
  * the files of the earlier one that it still needs, so each directory is complete by itself.
  */
 import { readFileSync, statSync } from "node:fs";
-import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { BackupError } from "./backup-error.ts";
 import { BucketTable } from "./bucket-table.ts";
-import { adoptFile, dataFileName, flushDirectory, verifyFile, writeDataFile, writeWhole } from "./files.ts";
+import type { DirectoryClaim } from "./directory-claim.ts";
+import { adoptFile, dataFileName, verifyFile, writeDataFile, writeWhole } from "./files.ts";
 import { itemsOf } from "./items.ts";
 import {
   type BackupFile,
@@ -116,7 +116,12 @@ function inherited({ directory, manifest }: OpenedBackup, table: BucketTable): r
 }
 
 /** Shares a single file, and merges the valid items of several into one of this name. */
-async function inherit(sources: Sources, table: BucketTable, to: string, mergedName: string): Promise<BackupFile> {
+async function inherit(
+  sources: Sources,
+  table: BucketTable,
+  to: DirectoryClaim,
+  mergedName: string,
+): Promise<BackupFile> {
   // Damage in such a file would spread to every later backup.
   for (const source of sources) await verifyFile(source.directory, source, () => undefined);
   const [{ directory, name, group, items, bytes, sha256 }] = sources;
@@ -154,23 +159,24 @@ async function countValid(
 
 /** Completes the backup. `files`: the newly written data files, in the order of their numbers in `table`. */
 export async function finishBackup(
-  directory: string,
+  claim: DirectoryClaim,
   table: BucketTable,
   files: readonly BackupFile[],
   earlier: OpenedBackup | null,
   facts: OwnFacts,
   corrections: CorrectionsFile | null,
 ): Promise<Manifest> {
+  const { directory } = claim;
   const all: BackupFile[] = [];
   const numbers = new Map<number, number>();
   for (const [i, file] of files.entries()) {
-    if (file.items === 0) await rm(join(directory, file.name));
+    if (file.items === 0) await claim.remove(file.name);
     else numbers.set(i + 1, all.push(file));
   }
   const generation = (earlier?.manifest.generation ?? 0) + 1;
   let number = files.length + 1; // that of the corrections
   for (const sources of earlier === null ? [] : inherited(earlier, table)) {
-    const file = await inherit(sources, table, directory, dataFileName(generation, ++number));
+    const file = await inherit(sources, table, claim, dataFileName(generation, ++number));
     all.push(file);
     for (const source of sources) numbers.set(source.number, all.length);
   }
@@ -181,8 +187,7 @@ export async function finishBackup(
   }
   const replaced = corrections === null ? 0 : await countValid(directory, table, all, corrections.replaces);
   const encoded = table.encode();
-  await writeWhole(directory, TABLE, encoded);
-  await flushDirectory(directory);
+  await writeWhole(claim, TABLE, encoded);
   const manifest = {
     ...facts,
     since: earlier?.manifest.id ?? null,
@@ -193,7 +198,6 @@ export async function finishBackup(
     files: all,
     corrections: corrections?.file,
   };
-  await writeWhole(directory, MANIFEST, encodeManifest(manifest));
-  await flushDirectory(directory);
+  await writeWhole(claim, MANIFEST, encodeManifest(manifest));
   return readManifest(directory);
 }

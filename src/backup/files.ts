@@ -1,18 +1,18 @@
 /**
  * The files of a backup, written so that a crash leaves either a complete backup or one without a manifest: each file is
- * flushed under a temporary name and then renamed, the manifest last.
+ * synced inside the claim (directory-claim.ts) and then renamed, the manifest last.
  */
 import { createHash, type Hash } from "node:crypto";
 import { constants } from "node:fs";
-import { chmod, type FileHandle, link, open, readdir, rename, rm, rmdir, stat } from "node:fs/promises";
+import { chmod, type FileHandle, link, open, readdir, rm, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { makeDirectory } from "../storage/make-directory.ts";
 import { BackupError } from "./backup-error.ts";
-import { CLAIM_FILE, DirectoryClaim } from "./directory-claim.ts";
+import { CLAIM_NAME, DirectoryClaim } from "./directory-claim.ts";
 import { type BackupFile, damaged, MANIFEST } from "./manifest.ts";
 
 const OWNER_ONLY = 0o600;
-const PARTIAL = ".partial";
+/** An interrupted backup of an earlier release leaves files that end in ".partial". */
 const OWN_FILE = /^(\d{4,}-\d{6,}\.data|[\da-f-]{36}\.spool|buckets\.gz|manifest\.json)(\.partial)?$/;
 const CHUNK_BYTES = 1 << 20;
 const UNSUPPORTED: ReadonlySet<unknown> = new Set([
@@ -35,7 +35,7 @@ export async function prepareDirectory(directory: string): Promise<DirectoryClai
   await leftoversIn(directory); // a directory that is refused gets no file, not even for a moment
   const claim = await DirectoryClaim.take(directory);
   try {
-    for (const name of await leftoversIn(directory)) await rm(join(directory, name));
+    for (const name of await leftoversIn(directory)) await claim.remove(name);
     return claim;
   } catch (error) {
     claim.release();
@@ -43,18 +43,16 @@ export async function prepareDirectory(directory: string): Promise<DirectoryClai
   }
 }
 
-/** Deletes a backup, also an unfinished one. False: the directory holds other files too, and stays as it is. */
-export async function removeBackup(directory: string): Promise<boolean> {
-  const entries = await readdir(directory, { withFileTypes: true });
-  if (!entries.every((one) => one.isFile() && (OWN_FILE.test(one.name) || CLAIM_FILE.test(one.name)))) return false;
-  // The manifest goes first, so that an interruption leaves nothing that looks complete.
-  for (const name of [MANIFEST, ...entries.map((one) => one.name)]) await rm(join(directory, name), { force: true });
-  await rmdir(directory);
+/** Deletes a backup of the claimed folder, also an unfinished one. False: it holds other files too, and stays as it is. */
+export async function removeBackup(claim: DirectoryClaim, name: string): Promise<boolean> {
+  const entries = await readdir(join(claim.directory, name), { withFileTypes: true });
+  if (!entries.every((one) => (one.isFile() && OWN_FILE.test(one.name)) || CLAIM_NAME.test(one.name))) return false;
+  await claim.remove(name);
   return true;
 }
 
 async function leftoversIn(directory: string): Promise<readonly string[]> {
-  const names = (await readdir(directory)).filter((name) => !CLAIM_FILE.test(name));
+  const names = (await readdir(directory)).filter((name) => !CLAIM_NAME.test(name));
   if (names.includes(MANIFEST)) {
     throw new BackupError("usage", `${directory} already holds a backup: name a new directory`);
   }
@@ -63,13 +61,6 @@ async function leftoversIn(directory: string): Promise<readonly string[]> {
     throw new BackupError("usage", `${directory} holds other files, such as ${JSON.stringify(other)}: name a new one`);
   }
   return names;
-}
-
-/** Replaces a file at once and durably. The caller has claimed the directory. */
-export async function replaceWhole(directory: string, name: string, content: string): Promise<void> {
-  await rm(join(directory, name + PARTIAL), { force: true });
-  await writeWhole(directory, name, content);
-  await flushDirectory(directory);
 }
 
 /** The errors of an open file do not name it. */
@@ -104,21 +95,24 @@ export async function flushDirectory(directory: string): Promise<void> {
   }
 }
 
-export async function writeWhole(directory: string, name: string, content: Uint8Array | string): Promise<void> {
-  const path = join(directory, name);
-  const handle = await open(path + PARTIAL, "wx", OWNER_ONLY);
+/** Creates or replaces a file, at once and durably. */
+export async function writeWhole(claim: DirectoryClaim, name: string, content: Uint8Array | string): Promise<void> {
+  const path = join(claim.directory, name);
+  const handle = await claim.withDraft(name, (draft) => open(draft, "w", OWNER_ONLY));
   try {
     await named(path, handle.writeFile(content));
     await named(path, handle.sync());
   } finally {
     await handle.close();
   }
-  await rename(path + PARTIAL, path);
+  await claim.publish(name);
+  await flushDirectory(claim.directory);
 }
 
-/** A new data file. It has a temporary name until `finish` renames it. */
+/** A new data file. It appears in the directory when `finish` ends. */
 export class DataFile {
   readonly name: string;
+  readonly #claim: DirectoryClaim;
   readonly #path: string;
   readonly #handle: FileHandle;
   #hash: Hash = createHash("sha256");
@@ -126,15 +120,15 @@ export class DataFile {
   #kept = { bytes: 0, hash: this.#hash.copy() };
   bytes = 0;
 
-  private constructor(name: string, path: string, handle: FileHandle) {
+  private constructor(claim: DirectoryClaim, name: string, handle: FileHandle) {
     this.name = name;
-    this.#path = path;
+    this.#claim = claim;
+    this.#path = join(claim.directory, name);
     this.#handle = handle;
   }
 
-  static async create(directory: string, name: string): Promise<DataFile> {
-    const path = join(directory, name);
-    return new DataFile(name, path, await open(path + PARTIAL, "wx", OWNER_ONLY));
+  static async create(claim: DirectoryClaim, name: string): Promise<DataFile> {
+    return new DataFile(claim, name, await claim.withDraft(name, (draft) => open(draft, "wx", OWNER_ONLY)));
   }
 
   async append(content: Uint8Array): Promise<void> {
@@ -163,36 +157,33 @@ export class DataFile {
   async finish(): Promise<string> {
     await named(this.#path, this.#handle.sync());
     await this.#handle.close();
-    await rename(this.#path + PARTIAL, this.#path);
+    await this.#claim.publish(this.name);
     return this.#hash.digest("hex");
   }
 
-  close(): Promise<void> {
-    return this.#handle.close();
-  }
-
   async discard(): Promise<void> {
-    await this.close();
-    await rm(this.#path + PARTIAL, { force: true });
+    await this.#handle.close();
+    await this.#claim.withDraft(this.name, (draft) => rm(draft, { force: true }));
   }
 }
 
 /** Puts an unchanged file of an earlier backup into this one: as a hard link if possible, otherwise as a copy. */
-export async function adoptFile(from: string, to: string, name: string): Promise<void> {
+export async function adoptFile(from: string, claim: DirectoryClaim, name: string): Promise<void> {
   const source = join(from, name);
   const isPrivate = await ifSupported(chmod(source, (await stat(source)).mode & OWNER_ONLY)); // earlier releases let others read
   // Where modes are fixed, a copy would have the same one.
-  if ((isPrivate || dirname(from) === dirname(to)) && (await ifSupported(link(source, join(to, name))))) return;
-  await writeDataFile(to, name, chunksOf(from, name));
+  const mayLink = isPrivate || dirname(from) === dirname(claim.directory);
+  if (mayLink && (await claim.withDraft(name, (draft) => ifSupported(link(source, draft))))) await claim.publish(name);
+  else await writeDataFile(claim, name, chunksOf(from, name));
 }
 
 /** Resolves when the file is durable under its name. */
 export async function writeDataFile(
-  directory: string,
+  claim: DirectoryClaim,
   name: string,
   content: AsyncIterable<Uint8Array>,
 ): Promise<Pick<BackupFile, "name" | "bytes" | "sha256">> {
-  const file = await DataFile.create(directory, name);
+  const file = await DataFile.create(claim, name);
   try {
     for await (const bytes of content) await file.append(bytes);
     return { name, bytes: file.bytes, sha256: await file.finish() };

@@ -9,7 +9,7 @@ import { BackupError } from "./backup-error.ts";
 import { type Entry, LIST, type List, manifestOf, ownerOf, present, readList } from "./backup-list.ts";
 import { openBackup, verifyBackup } from "./directory.ts";
 import { DirectoryClaim } from "./directory-claim.ts";
-import { removeBackup, replaceWhole } from "./files.ts";
+import { removeBackup, writeWhole } from "./files.ts";
 import { isWhole, MANIFEST, type Manifest } from "./manifest.ts";
 import { nameAt } from "./times.ts";
 
@@ -161,13 +161,13 @@ export class Rotation {
 
   async #remove(entries: readonly Entry[]): Promise<void> {
     for (const entry of entries) {
-      this.#claim.check();
       const path = this.#pathOf(entry);
       const found = lstatSync(path, { throwIfNoEntry: false });
       const isOwn =
         found?.isDirectory() === true &&
         (entry.id === undefined || (manifestOf(this.#folder, entry) ?? entry).id === entry.id);
-      if (found !== undefined) (isOwn && (await removeBackup(path)) ? this.removed : this.spared).push(path);
+      if (found !== undefined)
+        (isOwn && (await removeBackup(this.#claim, entry.name)) ? this.removed : this.spared).push(path);
     }
     const gone = new Set(entries);
     this.#list.backups = this.#list.backups.filter((one) => !gone.has(one));
@@ -179,7 +179,6 @@ export class Rotation {
   }
 
   async #save(): Promise<void> {
-    this.#claim.check();
-    await replaceWhole(this.#folder, LIST, `${JSON.stringify(this.#list, null, 1)}\n`);
+    await writeWhole(this.#claim, LIST, `${JSON.stringify(this.#list, null, 1)}\n`);
   }
 }

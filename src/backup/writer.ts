@@ -78,7 +78,7 @@ export class BackupWriter {
     const generation = (this.earlier?.manifest.generation ?? 0) + 1;
     const name = dataFileName(generation, number);
     this.#files.push({ name, group, items: 0, bytes: 0, sha256: "" });
-    const file = new ItemFile(await DataFile.create(this.directory, name), number, group);
+    const file = new ItemFile(await DataFile.create(this.#claim, name), number, group);
     this.#open.add(file);
     return file;
   }
@@ -110,7 +110,6 @@ export class BackupWriter {
   /** Closes the file if it is large enough, or if it is the last file of its worker. Returns true if it was closed. */
   async finishFile(file: ItemFile, isLast: boolean): Promise<boolean> {
     if (!isLast && file.data.bytes < FILE_BYTES) return false;
-    this.#claim.check();
     const { data, total, largest, group } = file;
     this.#largest = Math.max(this.#largest, largest);
     const { name, bytes } = data;
@@ -138,7 +137,7 @@ export class BackupWriter {
   /** Removes unfinished files, which remain if the backup has failed, and releases the directory. */
   async close(): Promise<void> {
     try {
-      for (const { data } of this.#open) await (this.#claim.isHeld ? data.discard() : data.close());
+      for (const { data } of this.#open) await data.discard();
     } finally {
       this.#open.clear();
       this.#claim.release();
@@ -150,7 +149,7 @@ export class BackupWriter {
     this.#claim.check();
     const largestValue = Math.max(this.#largest, this.earlier?.manifest.largestValue ?? 0);
     return await finishBackup(
-      this.directory,
+      this.#claim,
       this.#table,
       this.#files,
       this.earlier,

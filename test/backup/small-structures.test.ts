@@ -2,14 +2,15 @@
 import { expect, it, onTestFinished, vi } from "vitest";
 import { join } from "node:path";
 import { Transactions } from "../../src/executor/transactions/transactions.ts";
-import { SmallStructures } from "../../src/backup/restore/small-structures.ts";
+import { KeyBatches } from "../../src/backup/restore/key-batches.ts";
 import { temporaryDirectory } from "../support/temporary-directory.ts";
 import { backup, restore } from "./commands.ts";
 import { TestCluster } from "./nodes.ts";
 
 it("has few structures under way to one node, and answers each", async () => {
   let [underWay, most] = [0, 0];
-  const structures = new SmallStructures({
+  const structures = new KeyBatches({
+    job: "job",
     wayOf: () => 0,
     send: async (_first, count) => {
       most = Math.max(most, (underWay += count));
@@ -19,7 +20,9 @@ it("has few structures under way to one node, and answers each", async () => {
     },
   });
   const item = { bucket: 0, database: 0, kind: "hash", version: 0, expiryMs: 0, value: Uint8Array.of(1, 0) } as const;
-  const all = Array.from({ length: 1000 }, (_, at) => structures.write({ ...item, key: `k${at}` }, false));
+  const all = Array.from({ length: 1000 }, (_, at) =>
+    structures.write({ ...item, key: `k${at}` }, { replaces: false, isRepeated: false }),
+  );
   expect(new Set(await Promise.all(all))).toEqual(new Set(["ok"]));
   expect(most).toBeGreaterThan(100);
   expect(most).toBeLessThanOrEqual(256);

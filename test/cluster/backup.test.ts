@@ -1,7 +1,7 @@
 // Goal: a backup of six nodes under load restores every write that was acknowledged before it began into three nodes, while
 // the commands and a node are killed on the way. Method: real processes; all disks of the first cluster are erased before
 // the second one starts. It is a long test. PLOGDB_KEYS=1000000 sets the number of keys beside the load.
-import { existsSync, rmSync } from "node:fs";
+import { globSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { slotOfKey } from "../../src/base/hash-slot.ts";
@@ -61,7 +61,7 @@ describe("a backup of six nodes under load", { tags: "long" }, () => {
       await load.further(100);
       const words = ["backup", "--config", cluster.node(3).plan.configFile, "--to", to];
       const printed = await runTwice(words, dir, cluster.node(1), () => {
-        if (!existsSync(join(to, "0001-000001.data.partial"))) return false;
+        if (globSync("running-*/*.data", { cwd: to }).length === 0) return false;
         expected = new Map([...filled, ...load.acknowledged]); // before the second command begins
         return true;
       });

@@ -1,27 +1,21 @@
 /** A cluster as the target of a restore, reached through the services of one of its nodes. Each request may be repeated. */
+import { randomUUID } from "node:crypto";
 import { answerShape, type BackupAnswer, type BackupRequest, decodeCall } from "../../backup/cluster/calls.ts";
 import type { RestoreAnswer, RestoreRequest } from "../../backup/cluster/restore-calls.ts";
-import { shareWork } from "../../backup/cluster/share-work.ts";
-import {
-  FewTasks,
-  type KeyAccess,
-  KeyRefused,
-  type Place,
-  type Policy,
-  type StringItem,
-} from "../../backup/restore/key-writer.ts";
+import { RightEnded } from "../../backup/restore/job-right.ts";
+import { KeyBatches } from "../../backup/restore/key-batches.ts";
+import { FewTasks, type KeyAccess, KeyRefused, type Place } from "../../backup/restore/key-writer.ts";
 import type { RestoreTarget } from "../../backup/restore/restore.ts";
-import { SmallStructures } from "../../backup/restore/small-structures.ts";
 import { databaseKey, DATABASES } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import { runTask } from "../../base/task.ts";
 import type { ListProblem } from "../../executor/lists/list-loads.ts";
-import { readKey, writeKey } from "../../node/promises.ts";
+import { readKey } from "../../node/promises.ts";
 import { raiseVersions } from "../../services/backup/raise-versions.ts";
 import type { KeyHold } from "../../services/backup/restore-hold.ts";
 import { sleep } from "../../services/common/timers.ts";
 import type { Services } from "../../services/services.ts";
-import { problemError, writeError } from "../errors.ts";
+import { problemError } from "../errors.ts";
 
 const KEYS_AT_ONCE = 256;
 const MOST_ATTEMPTS = 8;
@@ -50,16 +44,18 @@ async function insist<T>({ services, signal }: TargetNode, attempt: () => Promis
 
 function errorOf(problem: string): Error {
   if (problem.startsWith("ERR ")) return new KeyRefused(problem);
+  if (problem.startsWith("ENDED ")) return new RightEnded(problem);
   return problem.startsWith("UNKNOWN ") ? new PlogError("UNKNOWN", problem) : problemError(problem);
 }
 
 class NodeKeys implements KeyAccess {
   readonly maxValueBytes: number;
   readonly largeTasks = new FewTasks();
-  readonly smallStructures = new SmallStructures({
+  readonly job = randomUUID();
+  readonly batches = new KeyBatches({
+    job: this.job,
     wayOf: () => 0,
-    send: async (first, _count, replaces, items) =>
-      (await this.ask(first, { call: "write-all", replaces }, items)).bytes,
+    send: async (first, _count, request, items) => (await this.ask(first, request, items)).bytes,
   });
   readonly #node: TargetNode;
   /** So that a restore takes no more of the node than a burst of calls would. */
@@ -93,22 +89,6 @@ class NodeKeys implements KeyAccess {
       return !found.found ? "absent" : found.kind === "string" ? found : "other";
     };
     return this.#reads.run(() => insist(this.#node, read));
-  }
-
-  async setStrings(
-    items: readonly StringItem[],
-    policy: Policy,
-    onResult: (item: StringItem, result: boolean | KeyRefused) => void,
-  ): Promise<void> {
-    const condition = policy === "replace" ? ({ kind: "none" } as const) : ({ kind: "absent" } as const);
-    const set = async ({ database, key, value, expiryMs }: StringItem): Promise<boolean | KeyRefused> => {
-      const operation = { kind: "set", value, expiryMs, condition, returnOld: false } as const;
-      const outcome = await writeKey(this.#node.services.service, databaseKey(database, key), operation);
-      if (outcome.status === "ok") return true;
-      if (outcome.status !== "failed") throw writeError(outcome);
-      return outcome.reason === "too-large" ? new KeyRefused("its value is too large") : false;
-    };
-    await shareWork(items, KEYS_AT_ONCE, async (item) => onResult(item, await insist(this.#node, () => set(item))));
   }
 }
 
@@ -144,22 +124,30 @@ export class NodeTarget implements RestoreTarget {
   async survey(): Promise<readonly RestoreAnswer[]> {
     const answers = await this.#node.services.backups.askNodes();
     const isOpen = answers.some(({ needsLogin }) => needsLogin === false);
-    const knowsExact = answers.every(({ nowMs }) => nowMs !== undefined);
-    return [{ ...this.#answer(), knowsExact, isOpen, staysOpen: isOpen }];
+    return [{ ...this.#answer(), isOpen, staysOpen: isOpen }];
   }
 
   order(request: RestoreRequest): Promise<RestoreAnswer> {
-    const { step, versions, isDry = false, releases } = request;
-    const { services, hold } = this.#node;
+    const { step, versions, isDry = false } = request;
+    const { services } = this.#node;
     // A hold that was set before an abort must still be ended.
     const node = step === "finish" ? { ...this.#node, signal: new AbortController().signal } : this.#node;
     return insist(node, async () => {
       const low = versions === undefined ? [] : await raiseVersions(services, versions, isDry);
       if (typeof low === "string") throw errorOf(low);
-      const problem = step === "hold" ? await hold.begin(request) : releases ? await hold.end(request) : null;
+      const problem = await this.#carryOut(request);
       if (problem !== null) throw errorOf(problem);
       return { ...this.#answer(), lowDatabases: low };
     });
+  }
+
+  /** Resolves with null or an error. */
+  async #carryOut(request: RestoreRequest): Promise<string | null> {
+    const { services, hold } = this.#node;
+    if (request.importing === null) return hold.mark(undefined, request.job);
+    if (request.step === "hold") return hold.begin(request);
+    if (request.step !== "finish") return null;
+    return (await services.backups.endJob(request.job)) ?? (request.releases ? hold.end(request) : null);
   }
 
   async isEmpty(): Promise<boolean> {
@@ -175,8 +163,9 @@ export class NodeTarget implements RestoreTarget {
   }
 
   #answer(): RestoreAnswer {
-    const { keys, isHeld } = this.#node.hold;
+    const { keys, isHeld, importing } = this.#node.hold;
     const heldFor = keys === null || keys.isAll ? undefined : keys.stored;
-    return { isHeld, heldFor, isOpen: false, staysOpen: false, different: [], hidden: [] };
+    // This node writes all keys itself, so the others need not check.
+    return { checksJobs: true, isHeld, heldFor, importing, isOpen: false, staysOpen: false, different: [], hidden: [] };
   }
 }

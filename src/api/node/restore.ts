@@ -3,6 +3,7 @@ import { resolve } from "node:path";
 import { BackupError } from "../../backup/backup-error.ts";
 import { Outpaced } from "../../backup/cluster/retry-limit.ts";
 import { NO_REQUEST } from "../../backup/restore/access.ts";
+import { RightEnded } from "../../backup/restore/job-right.ts";
 import {
   Restore,
   type RestoreObserver,
@@ -169,13 +170,13 @@ export async function restore(
     const extra = examples.filter(({ action }) => action === "extra" && running?.needsChoice).map(({ key }) => key);
     if (error instanceof BackupError && extra.length > 0)
       error.message += `. Among them: ${JSON.stringify(extra.slice(0, MOST_NAMED))}`;
-    throw explained(error, running?.access.isHeld === true && !settings.dryRun);
+    throw explained(error, running?.access.isHeld === true && !settings.dryRun && !(error instanceof RightEnded));
   } finally {
     running?.close();
   }
 }
 
-/** Lets other calls and clients use the keys of a restore that has not ended. */
+/** Lets other calls and clients use the keys of a restore that has not ended. All restores and imports that still run write nothing more. */
 export async function endRestore(node: TargetNode): Promise<void> {
   await new NodeTarget(node).order({ ...NO_REQUEST, step: "finish", releases: true });
 }

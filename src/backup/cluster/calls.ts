@@ -3,7 +3,7 @@
  * command line sends requests with REPLICA BACKUP, and a node sends them to its peers.
  */
 import { z } from "zod";
-import { isPageKey, isUserKey, type Key, rawKey } from "../../base/key.ts";
+import { DATABASES, isPageKey, isUserKey, type Key, rawKey } from "../../base/key.ts";
 import { DIGEST_BUCKETS } from "../../storage/store.ts";
 import { KINDS } from "../../values/content.ts";
 import { RANKS } from "../../values/key-lists.ts";
@@ -16,8 +16,11 @@ export const MOST_NAMES = 256;
 export const PAUSE_MS = 1000;
 /** The longest time for which one request keeps slots from moving (M15). */
 export const HOLD_MS = 10_000;
-/** What has become of a structure of "write-all". After "again", the call "write" finds the reason. */
-export const WRITTEN = ["again", "ok", "exists"] as const;
+/** What has become of a key of "set-all" or "write-all". After "again", the call "write" finds the reason for a structure. */
+export const WRITTEN = ["again", "ok", "exists", "too-large"] as const;
+export type Written = (typeof WRITTEN)[number];
+/** Of the prefixes of a job, as JSON. The rights of all jobs share one value. */
+export const MOST_SCOPE_BYTES = 256;
 const NEWLINE = 0x0a;
 
 const whole = z.int().min(0);
@@ -31,6 +34,21 @@ const namesOf = (test: (key: Key) => boolean) =>
     .max(MOST_NAMES)
     .refine((keys) => new Set(keys).size === keys.length);
 const session = z.string().max(64);
+/** Names one run of a restore or import. The command of 0.11.0 names none. */
+export const jobId = z.string().regex(/^[\w-]{1,64}$/);
+const scope = z.object({
+  prefixes: z
+    .array(z.string().regex(/^[^\u0100-\uffff]*$/))
+    .readonly()
+    .refine((all) => JSON.stringify(all).length <= MOST_SCOPE_BYTES),
+  databases: z.array(whole.lt(DATABASES)).max(DATABASES).readonly(),
+});
+const jobsSeen = z.object({
+  count: whole,
+  /** The jobs that no longer write, with the time since they began. */
+  ended: z.array(z.object({ number: whole, ageMs: z.number() })),
+});
+export type JobsSeen = z.infer<typeof jobsSeen>;
 
 /**
  * Asks for the order of the disk. For the first page, `buckets` has a digit for each bucket:
@@ -41,7 +59,7 @@ const order = z.object({ session, buckets: z.string().max(DIGEST_BUCKETS) });
 const buckets = z
   .object({
     call: z.literal("buckets"),
-    /** The newest format that the caller knows. Nodes of 0.10.0 demand the field. */
+    /** The newest format that the caller knows. */
     format: whole,
     group: z.int(),
     first: bucket,
@@ -50,7 +68,7 @@ const buckets = z
     withLibraries: z.boolean().optional(),
     /** With the libraries. */
     withUsers: z.boolean().optional(),
-    /** With the libraries: a cluster without a lineage gets none. */
+    /** With the libraries: a cluster without a lineage gets none, and the answer has `jobs`. */
     isRestore: z.boolean().optional(),
     /** Asks for `flushes` instead. */
     withFlushes: z.boolean().optional(),
@@ -73,7 +91,17 @@ export const requestShape = z.union([
     // The answer has the next `keys` with this prefix, from a rank on, and the `next` rank (values/key-lists.ts).
     z.object({ call: z.literal("names"), prefix: keyOf(isUserKey), from: whole.lt(RANKS) }),
     // Deletes the keys that still have their stamps. A restore must hold them all.
-    z.object({ call: z.literal("delete"), keys: namesOf(isUserKey), stamps: z.array(whole).max(MOST_NAMES) }),
+    z.object({
+      call: z.literal("delete"),
+      job: jobId.optional(),
+      keys: namesOf(isUserKey),
+      stamps: z.array(whole).max(MOST_NAMES),
+    }),
+    // The rights of jobs (values/job-rights.ts).
+    z.object({ call: z.literal("begin-job"), job: jobId, scope, seen: whole }),
+    z.object({ call: z.literal("finish-job"), job: jobId }),
+    // Like "write-all", for strings. An absent item deletes its key.
+    z.object({ call: z.literal("set-all"), job: jobId, replaces: z.boolean(), isRepeated: z.boolean() }),
     // Round 0 begins a session. Each further round has the keys that may have changed since the round before, from `from` on.
     z.object({ call: z.literal("intents"), group: z.int(), session, round: whole, from: whole }),
     // The writes of all nodes wait for so long; 0 ends that.
@@ -85,10 +113,11 @@ export const requestShape = z.union([
     z.object({ call: z.literal("hold"), session, ms: whole.max(HOLD_MS), isPassedOn: z.boolean() }),
     // The bytes are items of different keys (codec/key-value.ts), each a structure of one part. The answer has an index of
     // WRITTEN for each.
-    z.object({ call: z.literal("write-all"), replaces: z.boolean() }),
+    z.object({ call: z.literal("write-all"), job: jobId.optional(), replaces: z.boolean() }),
     // The bytes are a part of a structure (structure-parts.ts). Parts count from 0.
     z.object({
       call: z.literal("write"),
+      job: jobId.optional(),
       session,
       part: whole,
       key: keyOf(isUserKey),
@@ -110,8 +139,8 @@ export const answerShape = z.object({
   mapVersion: z.int().default(0),
   /** The newest format of backups that the member knows. */
   format: whole.default(1),
-  /** The time of the cluster. Nodes of 0.10.0 do not send it, and know neither "names" nor "delete". */
-  nowMs: z.number().optional(),
+  /** The time of the cluster. */
+  nowMs: z.number().default(0),
   /** Why that time is only an upper bound. */
   timeDoubt: z.string().optional(),
   /** Begins with an error code. */
@@ -125,8 +154,6 @@ export const answerShape = z.object({
   count: z.int().default(0),
   damaged: z.int().default(0),
   keys: z.array(keyOf(isUserKey)).default([]),
-  /** With round 0 of "intents". The command of 0.10.0 demands it. */
-  notesAllWrites: z.boolean().optional(),
   libraries: z.array(z.string()).optional(),
   users: savedUsersShape.optional(),
   /** With "hold": a range of slots has not come to rest yet. */
@@ -141,6 +168,8 @@ export const answerShape = z.object({
   /** Changes when a restore begins or ends that. */
   holdVersion: whole.optional(),
   lineage: z.string().optional(),
+  /** A node of 0.11.0 does not send them. */
+  jobs: jobsSeen.optional(),
   /** lost: the session must begin again. exists: the key has a value, which stays. */
   status: z.enum(["ok", "lost", "exists"]).default("ok"),
 });
@@ -151,7 +180,7 @@ export type ShortAnswer = z.input<typeof answerShape> & { readonly bytes?: Uint8
 const ABOUT = { call: "buckets", format: FORMAT, group: 0, first: 0, end: 1, page: null } as const;
 /** Any node answers it at once, with `needsLogin` and the time. */
 export const ABOUT_NODE: BackupRequest = { ...ABOUT, withLogin: true };
-/** Any node answers it with the `lineage`, and changes nothing. */
+/** Any node answers it with the `lineage` and the `jobs`, and changes nothing. */
 export const ABOUT_CLUSTER: BackupRequest = { ...ABOUT, withLibraries: true, isRestore: true };
 
 /** Sends a request to a member of one group, and to others while that fails. */

@@ -3,6 +3,7 @@ import { z } from "zod";
 import { DATABASES } from "../../base/key.ts";
 import { savedUsersShape } from "../saved-users.ts";
 import { savedVersionsShape } from "../saved-versions.ts";
+import { jobId } from "./calls.ts";
 
 /** Connections of this name are served while clients are kept out. */
 export const RESTORE_CLIENT = "plogdb-restore";
@@ -11,10 +12,7 @@ export const IMPORT_CLIENT = "plogdb-import";
 
 const database = z.int().min(0).lt(DATABASES);
 
-/**
- * The keys of a hold (restore/selection.ts). 0.10.0 drops `prefixes` and `databases`, so `prefix` and `database` alone
- * describe all selected keys, and perhaps more.
- */
+/** The keys of a hold (restore/selection.ts). `prefixes` and `databases` take the place of `prefix` and `database`. */
 export const selectionShape = z.object({
   /** All keys begin with this text. */
   prefix: z.string(),
@@ -28,6 +26,8 @@ export type StoredSelection = Readonly<z.infer<typeof selectionShape>>;
 export const restoreRequestShape = z.object({
   /** check: changes nothing. hold: keeps clients out. versions: raises them. finish: stores the users. */
   step: z.enum(["check", "hold", "versions", "finish"]),
+  /** The step changes something only while this job has its right. */
+  job: jobId.optional(),
   versions: savedVersionsShape.optional(),
   /** With "check": sets the mark of an import from this source. Null removes it. */
   importing: z.string().max(8192).nullable().optional(),
@@ -35,8 +35,6 @@ export const restoreRequestShape = z.object({
   isDry: z.boolean().optional(),
   /** With "hold": clients are kept from these keys only. With "finish": a hold of other keys stays. */
   only: selectionShape.optional(),
-  /** With `only`: each node can check the commands of a script, which a node of 0.10.0 cannot. */
-  admitsScripts: z.boolean().optional(),
   users: savedUsersShape,
   /** What happens to a stored user with other rules. */
   policy: z.enum(["missing", "keep", "replace"]),
@@ -50,8 +48,10 @@ export const restoreRequestShape = z.object({
 export type RestoreRequest = z.infer<typeof restoreRequestShape>;
 
 export const restoreAnswerShape = z.object({
-  /** Absent at a node of 0.10.0, which lists no extra keys, and holds only one prefix and one database. */
+  /** The command of 0.11.0 demands it. */
   knowsExact: z.boolean().optional(),
+  /** Absent at a node of 0.11.0. */
+  checksJobs: z.boolean().optional(),
   /** Clients are kept from all keys, or from some. */
   isHeld: z.boolean(),
   heldFor: selectionShape.optional(),

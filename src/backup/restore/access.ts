@@ -6,11 +6,11 @@ import { BackupError } from "../backup-error.ts";
 import type { RestoreAnswer, RestoreRequest, StoredSelection } from "../cluster/restore-calls.ts";
 import type { Manifest } from "../manifest.ts";
 import type { SavedVersions } from "../saved-versions.ts";
+import { ALL_KEYS, type JobRight, NEEDS_UPGRADE, scopeOf } from "./job-right.ts";
 import type { Policy } from "./key-writer.ts";
 import { Selection } from "./selection.ts";
 
 const LOGGED_CHARACTERS = 500;
-export const UPGRADE = "finish the upgrade first";
 export const NO_REQUEST: RestoreRequest = { step: "check", users: [], policy: "missing", releases: false };
 
 export interface AccessOptions {
@@ -28,6 +28,7 @@ export interface AccessOptions {
 }
 
 interface Options extends AccessOptions {
+  readonly right: JobRight;
   /** True if the cluster has made the backup, although its nodes cannot tell. */
   isOwn(): Promise<boolean>;
 }
@@ -81,13 +82,15 @@ export class RestoreAccess {
   #hold: Hold = "none";
   /** Undefined: the hold concerns all keys. */
   #only: StoredSelection | undefined;
+  /** It writes all keys, or may let clients use all. */
+  #coversAll = false;
   /** Only a complete restore ends the hold. Otherwise one that has tried all its keys does. */
   #needsSuccess = false;
   /** False: clients stay out whatever the result. */
   mayRelease = true;
   isOpen = false;
-  /** A node of 0.10.0 has answered. */
-  hasOldNode = false;
+  /** The cluster has the mark of an unfinished import. */
+  #isMarked = false;
 
   constructor(target: AccessTarget, manifest: Manifest, selection: Selection, options: Options) {
     this.#target = target;
@@ -113,8 +116,8 @@ export class RestoreAccess {
     const answers = await target.survey(this.#request);
     const staysOpen = answers.some((one) => one.staysOpen);
     this.isOpen = answers.some((one) => one.isOpen);
-    this.hasOldNode = answers.some((one) => one.knowsExact !== true);
-    if (this.hasOldNode) this.#checkOldNodes();
+    this.#isMarked = answers.some((one) => one.importing !== undefined);
+    if (answers.some((one) => one.checksJobs !== true)) throw refusal(NEEDS_UPGRADE);
     if (this.#manifest.needsLogin === true && staysOpen && !allowOpen) {
       const fix = `name users in the configuration of its nodes, or pass ${ways.allowOpen}`;
       throw refusal(`the saved cluster needed a login, and this one would let anyone in; ${fix}`);
@@ -134,19 +137,13 @@ export class RestoreAccess {
     return hold;
   }
 
-  #checkOldNodes(): void {
-    const { prefixes, databases } = this.#selection.stored;
-    if (this.#options.exact === true) throw refusal(`${this.#target.ways.exact} needs 0.11.0 at all nodes; ${UPGRADE}`);
-    if (prefixes !== undefined || databases !== undefined)
-      throw refusal(`nodes of 0.10.0 hold only one prefix and one database; restore them one by one, or ${UPGRADE}`);
-  }
-
   #planHold(answers: readonly RestoreAnswer[], holdsAll: boolean): RestoreRequest | null {
     const selection = this.#selection;
     const heldFor = answers.find((one) => one.heldFor !== undefined)?.heldFor;
     const isAllHeld = answers.some((one) => one.isHeld);
     const coversAll = selection.isAll || holdsAll;
     this.#hold = isAllHeld || heldFor !== undefined ? "found" : "none";
+    this.#coversAll = coversAll;
     this.#needsSuccess = holdsAll || isAllHeld;
     this.mayRelease = coversAll || !isAllHeld;
     // The nodes delete only under a stored hold, and that of `awaitRestore` is none.
@@ -157,18 +154,21 @@ export class RestoreAccess {
     }
     this.#only = coversAll ? undefined : selection.stored;
     if (this.#options.exclusive === false && !holdsAll) return null;
-    return { ...NO_REQUEST, step: "hold", only: this.#only, admitsScripts: !this.hasOldNode };
+    return { ...NO_REQUEST, step: "hold", only: this.#only };
   }
 
   /** Comes before the first write, with the result of `check`. `checkHeld` can still refuse. If it throws, no key has changed. */
   async begin(hold: RestoreRequest | null, versions: SavedVersions, checkHeld: () => Promise<void>): Promise<void> {
-    const [target, { exact, policy }] = [this.#target, this.#options];
+    const [target, { exact, policy, right }] = [this.#target, this.#options];
     const how = exact === true ? ", with --exact" : policy === "replace" ? ", with --replace" : "";
     const begins = `all keys${this.#selection.text.slice(0, LOGGED_CHARACTERS)} from the backup of ${this.#manifest.finishedAt}${how}`;
+    await right.begin(this.#coversAll ? ALL_KEYS : scopeOf(this.#selection));
     await target.survey({ ...NO_REQUEST, begins });
     try {
       if (hold !== null && this.#hold === "none") this.#hold = "own";
-      if (hold !== null) await target.order(hold);
+      // A hold also removes the mark.
+      if (hold !== null) await target.order({ ...hold, job: right.id });
+      else if (this.#isMarked) await target.order({ ...NO_REQUEST, importing: null, job: right.id });
       await checkHeld();
       await this.#checkVersions({ ...NO_REQUEST, step: "versions", versions });
     } catch (error) {
@@ -189,15 +189,19 @@ export class RestoreAccess {
     );
   }
 
-  /** Stores the users, and lets clients in if it may. Null: there was nothing to do. */
-  finish(areKeysComplete: boolean): Promise<RestoreAnswer | null> {
+  /** Stores the users, gives up the right, and lets clients in if it may. */
+  finish(areKeysComplete: boolean): Promise<RestoreAnswer> {
     const releases = this.isHeld && this.mayRelease && (areKeysComplete || !this.#needsSuccess);
-    if (this.userCount === 0 && !releases) return Promise.resolve(null);
     return this.#end({ ...this.#request, releases, isLenient: !this.#needsSuccess });
   }
 
   async #end(request: RestoreRequest): Promise<RestoreAnswer> {
-    const answer = await this.#target.order({ ...request, step: "finish", only: this.#only });
+    const answer = await this.#target.order({
+      ...request,
+      step: "finish",
+      only: this.#only,
+      job: this.#options.right.id,
+    });
     if (!answer.isHeld && (answer.heldFor === undefined || !this.#selection.equals(answer.heldFor)))
       this.#hold = "none";
     return answer;

@@ -10,14 +10,14 @@ import { type AskGroup, MOST_NAMES } from "../cluster/calls.ts";
 import { readKeys } from "../cluster/key-copies.ts";
 import { isLock } from "../saved-keys.ts";
 import { SpooledMap } from "../spooled-map.ts";
-import { isExpired, type Place } from "./key-writer.ts";
+import { isExpired, type KeyAccess, type Place } from "./key-writer.ts";
 import type { Selection } from "./selection.ts";
 import type { SavedState } from "./source.ts";
 
 export type ExtraKey = Pick<KeyValue, "database" | "key" | "version">;
 
 export interface ExtraKeysTarget {
-  /** Sends a request to a node of this release. */
+  readonly keys: Pick<KeyAccess, "job">;
   readonly ask: AskGroup;
   nowMs(): number;
 }
@@ -56,7 +56,8 @@ export class ExtraKeys {
 
   /** A key that has changed since `each` has read it stays. */
   async delete(keys: readonly ExtraKey[]): Promise<void> {
-    await this.#target.ask({ call: "delete", keys: keys.map(nameOf), stamps: keys.map(({ version }) => version) });
+    const stamps = keys.map(({ version }) => version);
+    await this.#target.ask({ call: "delete", job: this.#target.keys.job, keys: keys.map(nameOf), stamps });
   }
 
   close(): void {

@@ -14,8 +14,8 @@ import { databaseKey } from "../../base/key.ts";
 import { isStructure, type KeyValue } from "../../codec/key-value.ts";
 import type { StructureKind } from "../../values/content.ts";
 import { garbageOf, type Tree } from "../../values/structures/tree.ts";
+import { type KeyBatches, SMALL_PART_BYTES } from "./key-batches.ts";
 import { partsOfString, stringOfTree } from "./long-strings.ts";
-import { SMALL_PART_BYTES, type SmallStructures } from "./small-structures.ts";
 
 /**
  * What happens to a key that the cluster already has with another value or expiry time. With `missing` (write only
@@ -80,7 +80,9 @@ export class FewTasks {
 /** The keys of a cluster, for a command or inside a node. Each call repeats its requests while nodes fail. */
 export interface KeyAccess {
   readonly maxValueBytes: number;
-  readonly smallStructures: SmallStructures;
+  /** Names this run in all its writes (job-right.ts). */
+  readonly job: string;
+  readonly batches: KeyBatches;
   /** For work that needs much memory. */
   readonly largeTasks: FewTasks;
   /** The time of the cluster, by which keys expire. */
@@ -89,18 +91,14 @@ export interface KeyAccess {
   ask(about: Place, request: BackupRequest, bytes?: Uint8Array, route?: Route): Promise<BackupAnswer>;
   /** "other": the key has another kind of value. */
   readString(place: Place): Promise<Pick<StringItem, "value" | "expiryMs"> | "absent" | "other">;
-  /** Only `replace` changes a key that exists. The keys differ. `onResult` gets for each whether it was written. */
-  setStrings(
-    items: readonly StringItem[],
-    policy: Policy,
-    onResult: (item: StringItem, result: boolean | KeyRefused) => void,
-  ): Promise<void>;
 }
 
 /** Largest expected error of the time that a tool has from the cluster. */
 export const CLOCK_MS = 2000;
 const MOST_WRITES = 8;
 const RETRY_MS = 100;
+const INTERRUPTED = `clients or failing nodes have interrupted its writing ${MOST_WRITES} times`;
+const NO_VALUE = new Uint8Array(0);
 
 export function isExpired({ expiryMs }: Pick<KeyValue, "expiryMs">, nowMs: number): boolean {
   return expiryMs !== 0 && expiryMs <= nowMs;
@@ -133,7 +131,7 @@ export async function withWholeKey<T>(
 }
 
 /** A string that is too long for one value is written like a structure. */
-export function pagedItemOf({ value, ...place }: StringItem): StructureItem {
+function pagedItemOf({ value, ...place }: StringItem): StructureItem {
   return {
     ...place,
     kind: "paged",
@@ -174,13 +172,38 @@ export function smallPartOf(parts: Parts): Uint8Array | null {
   return first !== undefined && isLastPart(first) && first.length <= SMALL_PART_BYTES ? first : null;
 }
 
-/** Only `replace` changes a key that exists. Returns whether the key was written. */
-export async function writeStructure(client: KeyAccess, item: StructureItem, policy: Policy): Promise<boolean> {
+async function writePlain(client: KeyAccess, item: KeyValue, replaces: boolean): Promise<boolean> {
+  for (let writes = 1; writes <= MOST_WRITES; writes++) {
+    const written = await client.batches.write(item, { replaces, isRepeated: writes > 1 });
+    if (written === "too-large") throw new KeyRefused("its value is too large");
+    if (written !== "again") return written === "ok";
+    if (writes > 1) await sleep(writes * RETRY_MS);
+  }
+  throw new KeyRefused(INTERRUPTED);
+}
+
+export async function deleteKey(client: KeyAccess, { database, key }: Place): Promise<void> {
+  await writePlain(
+    client,
+    { bucket: 0, database, key, kind: "absent", version: 0, expiryMs: 0, value: NO_VALUE },
+    true,
+  );
+}
+
+/** Only `replace` changes a key that exists. Returns whether the key was written. Throws KeyRefused. */
+export function writeItem(client: KeyAccess, item: Item, policy: Policy): Promise<boolean> {
+  if (item.kind !== "string") return writeStructure(client, item, policy);
+  if (item.value.length > client.maxValueBytes) return writeStructure(client, pagedItemOf(item), policy);
+  const { database, key, kind, expiryMs, value } = item;
+  return writePlain(client, { bucket: 0, database, key, kind, version: 0, expiryMs, value }, policy === "replace");
+}
+
+async function writeStructure(client: KeyAccess, item: StructureItem, policy: Policy): Promise<boolean> {
   const value = smallPartOf(item.parts());
   if (value !== null) {
     const { database, key, kind, expiryMs } = item;
     const small = { bucket: 0, database, key, kind, version: 0, expiryMs, value };
-    const written = await client.smallStructures.write(small, policy === "replace");
+    const written = await client.batches.write(small, { replaces: policy === "replace", isRepeated: false });
     if (written !== "again") return written === "ok";
   }
   for (let writes = 1; writes <= MOST_WRITES; writes++) {
@@ -188,7 +211,7 @@ export async function writeStructure(client: KeyAccess, item: StructureItem, pol
     if (status !== "lost") return status === "ok";
     await sleep(writes * RETRY_MS);
   }
-  throw new KeyRefused(`clients or failing nodes have interrupted its writing ${MOST_WRITES} times`);
+  throw new KeyRefused(INTERRUPTED);
 }
 
 async function writeParts(client: KeyAccess, item: StructureItem, policy: Policy): Promise<BackupAnswer["status"]> {
@@ -196,6 +219,7 @@ async function writeParts(client: KeyAccess, item: StructureItem, policy: Policy
   const key = databaseKey(item.database, item.key);
   const request = {
     call: "write",
+    job: client.job,
     session: randomUUID(),
     key,
     kind,

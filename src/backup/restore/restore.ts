@@ -3,6 +3,7 @@
  * checked completely before anything changes, and compared with the cluster at the end. A repetition continues an
  * interrupted restore: keys that are there are only compared.
  */
+import { elapsedMs } from "../../storage/real-timers.ts";
 import { BackupError } from "../backup-error.ts";
 import { ABOUT_CLUSTER } from "../cluster/calls.ts";
 import { Rate } from "../cluster/rate.ts";
@@ -11,18 +12,11 @@ import { openBackup, type OpenedBackup, verifyBackup } from "../directory.ts";
 import { isLock } from "../saved-keys.ts";
 import type { SavedVersions } from "../saved-versions.ts";
 import { type Before, msOf } from "../times.ts";
-import { type AccessOptions, type AccessTarget, OldVersions, refusal, RestoreAccess, UPGRADE } from "./access.ts";
+import { type AccessOptions, type AccessTarget, OldVersions, refusal, RestoreAccess } from "./access.ts";
 import { chooseBackup } from "./choice.ts";
 import { type ExtraKey, ExtraKeys, type ExtraKeysTarget } from "./extra-keys.ts";
-import {
-  compareKey,
-  isExpired,
-  type Item,
-  type KeyAccess,
-  KeyRefused,
-  type Place,
-  writeStructure,
-} from "./key-writer.ts";
+import { JobRight } from "./job-right.ts";
+import { compareKey, isExpired, type Item, type KeyAccess, KeyRefused, type Place, writeItem } from "./key-writer.ts";
 import { Selection, type SelectionOptions } from "./selection.ts";
 import { SlotSums, summedOf } from "./slot-sums.ts";
 import { itemOf, SavedState } from "./source.ts";
@@ -44,6 +38,8 @@ export interface RestoreOptions extends AccessOptions, SelectionOptions {
   /** The backup may lack keys that were damaged. */
   readonly allowMissing?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
+  /** When the run was started, by `elapsedMs`. Default: when it is opened. */
+  readonly startedMs?: number | undefined;
 }
 
 export interface Done {
@@ -90,7 +86,7 @@ export interface RestoreOutcome {
   readonly different: number;
   readonly missing: number;
   /** About the users. */
-  readonly answer: RestoreAnswer | null;
+  readonly answer: RestoreAnswer;
   /** The cluster has all that was asked for. */
   readonly isComplete: boolean;
 }
@@ -118,9 +114,11 @@ export class Restore {
 
   /** Chooses the backup. Throws a BackupError. */
   static async open(target: RestoreTarget, options: RestoreOptions, observer: RestoreObserver): Promise<Restore> {
-    const { lineage } = await target.ask(ABOUT_CLUSTER);
+    const { startedMs = elapsedMs() } = options;
+    const { lineage, jobs } = await target.ask(ABOUT_CLUSTER);
+    const right = new JobRight(target.keys.job, target.ask, jobs, startedMs);
     const backup = openBackup(chooseBackup(options.from, options.before, { lineage, nowMs: target.nowMs() }));
-    return new Restore(target, options, observer, backup, lineage);
+    return new Restore(target, options, observer, backup, { lineage, right });
   }
 
   private constructor(
@@ -128,7 +126,7 @@ export class Restore {
     options: RestoreOptions,
     observer: RestoreObserver,
     backup: OpenedBackup,
-    lineage: string | undefined,
+    { lineage, right }: { readonly lineage: string | undefined; readonly right: JobRight },
   ) {
     const { directory, manifest } = (this.backup = backup);
     if (manifest.kind !== "cluster")
@@ -146,7 +144,11 @@ export class Restore {
     this.#lineage = lineage;
     this.isOfOtherCluster = manifest.lineage !== undefined && manifest.lineage !== lineage;
     this.#extraKeys = new ExtraKeys(target, this.#saved, this.selection);
-    this.access = new RestoreAccess(target, manifest, this.selection, { ...options, isOwn: () => this.#isOwn() });
+    this.access = new RestoreAccess(target, manifest, this.selection, {
+      ...options,
+      right,
+      isOwn: () => this.#isOwn(),
+    });
     this.libraries = this.selection.isAll ? (manifest.libraries ?? []) : [];
   }
 
@@ -180,7 +182,7 @@ export class Restore {
     return { ...counts, expired: this.#expired };
   }
 
-  /** After an error, `access` shows whether clients are still kept out. */
+  /** After an error other than RightEnded, `access` shows whether clients are still kept out. */
   async run(): Promise<RestoreOutcome> {
     const [target, { policy, exact = false, allowMissing = false }] = [this.#target, this.#options];
     const versions = await this.#check();
@@ -206,7 +208,7 @@ export class Restore {
       (different === 0 || policy === "keep") &&
       (this.backup.manifest.unreadable === 0 || allowMissing);
     const answer = await this.access.finish(hasKeys && hasLibraries);
-    const hasUsers = policy === "keep" || (answer?.different.length ?? 0) === 0;
+    const hasUsers = policy === "keep" || answer.different.length === 0;
     const isComplete = hasKeys && hasLibraries && hasUsers;
     return { keys, expired, written, deleted, extra: this.#extra, different, missing, answer, isComplete };
   }
@@ -277,10 +279,7 @@ export class Restore {
     const { exact = false } = this.#options;
     // A named key that the backup lacks is reported as not found.
     if (this.selection.names.size > 0 && !exact) return 0;
-    if (!this.access.hasOldNode) return this.#eachExtra("list", (keys) => this.#report(finding, keys));
-    if (!this.needsChoice || (await this.#target.isEmpty())) return 0;
-    const fix = `pass ${this.#target.ways.keepExtra} to let such keys stay, or ${UPGRADE}`;
-    throw refusal(`nodes of 0.10.0 cannot tell whether the cluster has keys that the backup lacks; ${fix}`);
+    return this.#eachExtra("list", (keys) => this.#report(finding, keys));
   }
 
   #deleteExtra(): Promise<number> {
@@ -332,25 +331,12 @@ export class Restore {
       else this.#hasUnsummed = true;
     }
     const found = policy === "replace" && !isEmpty ? await Promise.all(all.map((one) => compareKey(keys, one))) : [];
-    const items = all.filter((_, at) => found[at] !== "equal");
-    let written = 0;
-    const strings = keys.setStrings(
-      items.filter((item) => item.kind === "string"),
-      policy,
-      (item, result) => {
-        if (result instanceof KeyRefused) throw notRestored(item, result);
-        written += Number(result);
-      },
-    );
-    const structures = items.map(async (item) => {
-      try {
-        if (item.kind !== "string" && (await writeStructure(keys, item, policy))) written++;
-      } catch (error) {
+    const write = (item: Item): Promise<boolean> =>
+      writeItem(keys, item, policy).catch((error: unknown) => {
         throw error instanceof KeyRefused ? notRestored(item, error) : error;
-      }
-    });
-    await Promise.all([strings, ...structures]);
-    return written;
+      });
+    const results = await Promise.all(all.filter((_, at) => found[at] !== "equal").map(write));
+    return results.filter(Boolean).length;
   }
 
   /**

@@ -35,6 +35,8 @@ export interface ScriptCall {
   readonly isFunctionCommand?: true;
   /** Its client sends it to every master. So it is no error if another one has done it already. */
   readonly isRepeated?: boolean;
+  /** FUNCTION: it is refused unless this restore or import has its right. */
+  readonly job?: string;
 }
 
 export type CommandCounts = [name: string, calls: number, rejected: number, failed: number];

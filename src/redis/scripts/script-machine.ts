@@ -1,4 +1,5 @@
 /** Runs one script or function on the keys of a run, and turns its result into a reply. */
+import { jobsIn, RIGHT_ENDED, stageOf } from "../../values/job-rights.ts";
 import type { Keyspace } from "../../values/keyspace.ts";
 import { CallStopped, type CommandReply } from "../calls/program.ts";
 import { NO_TEXT, type ScriptCall, type ScriptTrace } from "../calls/script-call.ts";
@@ -80,7 +81,8 @@ export class ScriptMachine {
     return new CallStopped(`${stopped}: it needs more than ${limit} of memory`);
   }
 
-  #manage(sandbox: Sandbox, { args, resp3, isRepeated = false }: ScriptCall, keyspace: Keyspace): CommandReply {
+  #manage(sandbox: Sandbox, { args, resp3, job, isRepeated = false }: ScriptCall, keyspace: Keyspace): CommandReply {
+    if (job !== undefined && stageOf(jobsIn(keyspace), job) !== "writing") return { error: RIGHT_ENDED };
     this.#out.resp3 = resp3;
     return (
       new FunctionCommands(keyspace, (code) => checkLibrary(sandbox, code), isRepeated).run(args, this.#out) ??

@@ -6,7 +6,8 @@ import { SYNTAX_ERROR } from "../../redis/plans/arguments.ts";
 import { type Entry, VARYING } from "../../redis/plans/command-entry.ts";
 import { error } from "../../redis/plans/data-plan.ts";
 import { writeData } from "../../redis/plans/reply-data.ts";
-import { type RaiseHost, raiseVersions } from "../../services/backup/raise-versions.ts";
+import { raiseVersions } from "../../services/backup/raise-versions.ts";
+import type { Services } from "../../services/services.ts";
 import { awaiting, type Handler } from "../calls/plan.ts";
 import { logAction } from "../state/client-lines.ts";
 import { HELD, type RestoreHold } from "../state/restore-hold.ts";
@@ -17,7 +18,6 @@ import { mayDemandLogins, OPEN_PEER_PORT, type PeerFacts } from "../state/access
 
 interface Server extends PeerFacts {
   readonly clock: Clock;
-  readonly node: RaiseHost | null;
   readonly users: Users;
   readonly restoreHold: RestoreHold;
 }
@@ -36,6 +36,7 @@ function answerTo(request: RestoreRequest, { users, restoreHold }: Server, diffe
   const isReplaced = saved !== undefined && (request.policy === "replace" || !users.isStored("default"));
   return {
     knowsExact: true,
+    checksJobs: true,
     isHeld: restoreHold.isHeld,
     heldFor: restoreHold.isHeld ? undefined : restoreHold.keys?.stored,
     importing: restoreHold.importing,
@@ -54,37 +55,46 @@ function restrictsAfter({ users: saved, policy }: RestoreRequest, { users }: Ser
   return isReplaced ? restricts(rules) : users.restrictsAnyone;
 }
 
-async function mark(source: string | null, { restoreHold }: Server): Promise<string | null> {
+async function mark({ importing, job }: RestoreRequest, { restoreHold }: Server): Promise<string | null> {
   if (restoreHold.isHeld) return `LOADING ${HELD}`;
-  return source !== null || restoreHold.importing !== undefined ? restoreHold.mark(source ?? undefined) : null;
+  const isNeeded = importing !== null || restoreHold.importing !== undefined;
+  return isNeeded ? restoreHold.mark(importing ?? undefined, job) : null;
+}
+
+/** Returns the users that keep other rules, or an error. A repetition after the end of the job only compares (C58). */
+async function storeUsers(request: RestoreRequest, { clock, users, restoreHold }: Server): Promise<string[] | string> {
+  const { job } = request;
+  const isOver = job !== undefined && (await restoreHold.rightOf(job, "finished")()) === null;
+  let different: string[] = [];
+  const add = (stored: Map<string, UserRules>): null => {
+    different = addUsers(isOver ? new Map(stored) : stored, request);
+    return null;
+  };
+  const update = users.update([], add, restoreHold.rightOf(job, isOver ? "finished" : "writing"));
+  return (await new Promise<string | null>((resolve) => runTask(clock, update, resolve))) ?? different;
 }
 
 /** Users and the end of the hold are one command, because the new rules can lock the restore out. */
-async function carryOut(request: RestoreRequest, server: Server): Promise<RestoreAnswer | string> {
-  const { users, restoreHold } = server;
+async function finish(request: RestoreRequest, server: Server, node: Services): Promise<RestoreAnswer | string> {
+  const different = request.users.length > 0 ? await storeUsers(request, server) : [];
+  if (typeof different === "string") return different;
+  const isWhole = different.length === 0 || request.policy === "keep" || request.isLenient === true;
+  const releases = isWhole && request.releases;
+  let problem = request.job !== undefined || releases ? await node.backups.endJob(request.job) : null;
+  if (problem === null && releases) problem = await server.restoreHold.end(request);
+  return problem ?? answerTo(request, server, different);
+}
+
+async function carryOut(request: RestoreRequest, server: Server, node: Services): Promise<RestoreAnswer | string> {
   if (request.step === "versions" && request.versions !== undefined) {
-    const low =
-      server.node === null
-        ? "LOADING the node is recovering its data"
-        : await raiseVersions(server.node, request.versions, request.isDry);
+    const low = await raiseVersions(node, request.versions, request.isDry);
     return typeof low === "string" ? low : { ...answerTo(request, server, []), lowDatabases: low };
   }
-  if (request.importing !== undefined) return (await mark(request.importing, server)) ?? answerTo(request, server, []);
+  if (request.importing !== undefined) return (await mark(request, server)) ?? answerTo(request, server, []);
   if (restrictsAfter(request, server) && !mayDemandLogins(server)) return `ERR ${OPEN_PEER_PORT}`;
-  let different: string[] = [];
-  let problem = request.step === "hold" ? await restoreHold.begin(request) : null;
-  if (request.step === "finish") {
-    const add = (stored: Map<string, UserRules>): null => {
-      different = addUsers(stored, request);
-      return null;
-    };
-    if (request.users.length > 0)
-      problem = await new Promise((resolve) => runTask(server.clock, users.update([], add), resolve));
-    const isWhole =
-      problem === null && (different.length === 0 || request.policy === "keep" || request.isLenient === true);
-    if (isWhole && request.releases) problem = await restoreHold.end(request);
-  }
-  return problem ?? answerTo(request, server, different);
+  if (request.step === "finish") return finish(request, server, node);
+  const problem = request.step === "hold" ? await server.restoreHold.begin(request) : null;
+  return problem ?? answerTo(request, server, []);
 }
 
 /** The request comes in pieces, because it can be longer than an argument. */
@@ -93,18 +103,18 @@ const restore: Handler = (args, client, { users }) => {
   const pieces = Array.from({ length: args.argc - 2 }, (_, at) => args.bytes(at + 2));
   const request = decodeCall(restoreRequestShape, Buffer.concat(pieces));
   if (request === null) return SYNTAX_ERROR;
-  const isDry = request.step === "check" || (request.step === "versions" && request.isDry === true);
+  const isDry =
+    (request.step === "check" && request.importing === undefined) ||
+    (request.step === "versions" && request.isDry === true);
   if (!isDry && user?.rights.mayWriteAll !== true) return error("NOPERM No permissions to access a key");
-  // An import of some keys by a user without rights to all cannot be continued.
-  if (user?.rights.mayWriteAll !== true) delete request.importing;
   if (request.users.length > 0 && !users.mayRun(user, "acl|setuser"))
     return error(
       "NOPERM this user may not run ACL SETUSER: restore as an admin, or leave the users out with --no-users",
     );
   return awaiting(
-    (server) => {
+    (server, node) => {
       if (request.begins !== undefined) logAction(server.log, client, `begins a restore of ${request.begins}`);
-      return carryOut(request, server);
+      return carryOut(request, server, node);
     },
     (out, answer) => writeData(out, encodeCall(answer)),
   );

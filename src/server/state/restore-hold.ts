@@ -51,10 +51,7 @@ export class RestoreHold extends KeyHold {
     if ((held === null && !this.isHeld) || !isConcerned(command, clientName)) return false;
     if (held === null || held.isAll) return true;
     if (command.spec.group !== "scripting") return mayUse(held, command.rule, args, database);
-    return (
-      !this.admitsScripts ||
-      ((database === null || held.hasDatabase(database)) && namesHeldKey(held, command.rule, args))
-    );
+    return (database === null || held.hasDatabase(database)) && namesHeldKey(held, command.rule, args);
   }
 }
 

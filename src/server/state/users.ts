@@ -14,7 +14,7 @@ import { Rights } from "../../redis/access/rights.ts";
 import { hashOf, newRules, type UserRules } from "../../redis/access/rules.ts";
 import type { Command, CommandTable } from "../../redis/plans/command-table.ts";
 import type { Doubt, Lease } from "../../services/common/lease.ts";
-import { type SettingHost, SharedSetting } from "../../services/common/shared-setting.ts";
+import { type Precondition, type SettingHost, SharedSetting } from "../../services/common/shared-setting.ts";
 import { configuredRules } from "./access/configured-rules.ts";
 import { PasswordChecks } from "./access/password-checks.ts";
 
@@ -142,13 +142,17 @@ export class Users {
   }
 
   /** Changes the stored users of these names. `change` and the result are null, or an error. */
-  *update(names: readonly string[], change: (users: Map<string, UserRules>) => string | null): Task<string | null> {
+  *update(
+    names: readonly string[],
+    change: (users: Map<string, UserRules>) => string | null,
+    precondition?: Precondition,
+  ): Task<string | null> {
     const setting = this.#setting;
     assert(setting !== null, "users change only at an open node");
     const problem = yield* setting.change((stored) => {
       const users = new Map(stored);
       return change(users) ?? [...users];
-    });
+    }, precondition);
     if (problem !== null) return problem;
     const lacking = yield* setting.outlastLeases();
     // A node that has never stored "default" lets everybody in, and keeps no lease for that.

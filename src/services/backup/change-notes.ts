@@ -87,6 +87,6 @@ export class ChangeNotes {
     const noted = source.changing.list();
     const session: Session = { source, unwatch, timer, round: 0, reported: [], noted, notedBytes: 0 };
     this.#sessions.set(id, session);
-    return { notesAllWrites: true };
+    return {};
   }
 }

@@ -3,13 +3,13 @@ import type { RequestOf, ShortAnswer } from "../../backup/cluster/calls.ts";
 import type { Clock } from "../../base/clock.ts";
 import { clientBytes, databaseOf } from "../../base/key.ts";
 import { runTask } from "../../base/task.ts";
-import type { CallOutcome } from "../../executor/call.ts";
 import type { ListProblem } from "../../executor/lists/list-loads.ts";
 import type { ReachedParts } from "../../executor/reach.ts";
 import type { KeyService } from "../../replica/service.ts";
 import type { RankedPage } from "../../values/key-lists.ts";
 import type { Keyspace } from "../../values/keyspace.ts";
 import type { ClusterKeys } from "../keys/cluster-keys.ts";
+import { checkJob, runCall } from "./job-checks.ts";
 import { readHeldKeys } from "./restore-hold.ts";
 
 const PAGE_NAMES = 2000;
@@ -30,14 +30,13 @@ export async function listNames(host: ExtraKeysHost, { prefix, from }: RequestOf
     : { keys: [...page.keys], next: String(page.next) };
 }
 
-/**
- * The stamps were read before the hold is checked here. So a request that comes late, or after somebody has ended the hold,
- * deletes nothing that a client has written since.
- */
+/** The stamps were read before the right and the hold are checked here (C58). */
 export async function deleteHeld(
   { service }: ExtraKeysHost,
-  { keys, stamps }: RequestOf<"delete">,
+  { job, keys, stamps }: RequestOf<"delete">,
 ): Promise<ShortAnswer> {
+  const problem = await checkJob(service, job);
+  if (problem !== null) return { problem };
   const held = await readHeldKeys(service);
   if (typeof held === "string") return { problem: held };
   if (!keys.every((key) => held?.has({ database: databaseOf(key), key: clientBytes(key) })))
@@ -46,13 +45,6 @@ export async function deleteHeld(
     for (const [at, key] of keys.entries())
       if (keyspace.isUnchanged(key, stamps[at] ?? -1) && keyspace.delete(key)) keyspace.notify(key, "g", "del");
   };
-  const outcome = await new Promise<CallOutcome<void>>((resolve) =>
-    service.executor.submit({ keys, access: "write", run }, resolve),
-  );
-  return outcome.status === "ok" ? {} : { problem: problemOf(outcome) };
-}
-
-export function problemOf(outcome: Exclude<CallOutcome, { status: "ok" }>): string {
-  if (outcome.status === "thrown") return `ERR ${String(outcome.error)}`;
-  return `${"code" in outcome ? outcome.code : "UNKNOWN"} ${outcome.message}`;
+  const failure = await runCall(service, { keys, access: "write", run });
+  return typeof failure === "string" ? { problem: failure } : {};
 }

@@ -11,18 +11,20 @@ import { assert } from "../../base/assert.ts";
 import { clientBytes, type Key, rawKey } from "../../base/key.ts";
 import { runTask } from "../../base/task.ts";
 import type { KnownMap } from "../../node/index.ts";
+import type { JobStage } from "../../values/job-rights.ts";
 import { type Lease, LEASE_MS } from "../common/lease.ts";
-import { readSetting, type SettingHost, SharedSetting } from "../common/shared-setting.ts";
+import { type Precondition, readSetting, type SettingHost, SharedSetting } from "../common/shared-setting.ts";
 import { sleep } from "../common/timers.ts";
+import { checkJob } from "./job-checks.ts";
 
 const RETRY_MS = 250;
 const ASK_POLL_MS = 10;
 const SETTING = "restore";
+const CLOSED = "FAILED the node is stopping";
 
 const stateShape = z.object({
   isHeld: z.boolean(),
   only: selectionShape.optional(),
-  admitsScripts: z.boolean().optional(),
   importing: z.string().optional(),
 });
 type State = z.infer<typeof stateShape>;
@@ -85,8 +87,6 @@ export interface UsedKeys {
 export class KeyHold {
   /** Null: no key is held. */
   keys: Selection | null = null;
-  /** Scripts may run beside a hold of some keys. */
-  admitsScripts = false;
   /** Until it resolves, the node may lack the state that it has stored. */
   opening: Promise<void> | null = null;
   onChange: () => void = () => undefined;
@@ -113,7 +113,6 @@ export class KeyHold {
     const setting = new SharedSetting(SETTING, stateShape, host, (state) => {
       this.#importing = state.importing;
       this.keys = heldKeysOf(state);
-      this.admitsScripts = state.admitsScripts === true;
       this.#isStored = true;
       this.onChange();
     });
@@ -178,10 +177,16 @@ export class KeyHold {
     return this.#isUnmarking ? undefined : this.#importing;
   }
 
+  /** For a change of a shared setting by a job (C58). */
+  rightOf(job: string | undefined, stage?: JobStage): Precondition {
+    const host = this.#host;
+    return () => (host === null ? Promise.resolve(CLOSED) : checkJob(host.service, job, stage));
+  }
+
   /** Resolves with null or an error. */
-  mark(importing: string | undefined): Promise<string | null> {
+  mark(importing: string | undefined, job?: string): Promise<string | null> {
     assert(this.#setting !== null, "only an open node takes an import");
-    return this.#setting.update((state) => ({ isHeld: false, ...state, importing }));
+    return this.#setting.update((state) => ({ isHeld: false, ...state, importing }), this.rightOf(job));
   }
 
   /** Call it before each write that is not one of an import. */
@@ -198,13 +203,13 @@ export class KeyHold {
   }
 
   /** Without `only`, it concerns all keys. Resolves when no node lets a client in unasked, with null, or with an error. */
-  async begin({ only, admitsScripts }: Pick<RestoreRequest, "only" | "admitsScripts">): Promise<string | null> {
+  async begin({ only, job }: Pick<RestoreRequest, "only" | "job">): Promise<string | null> {
     const [setting, host] = [this.#setting, this.#host];
     assert(setting !== null, "only an open node keeps clients out");
-    const problem = await setting.update((state) =>
-      isOfOtherKeys(state, only)
-        ? "ERR a restore of other keys has begun meanwhile"
-        : { isHeld: true, only, admitsScripts },
+    const problem = await setting.update(
+      (state) =>
+        isOfOtherKeys(state, only) ? "ERR a restore of other keys has begun meanwhile" : { isHeld: true, only },
+      this.rightOf(job),
     );
     if (problem !== null || host === null) return problem;
     // From then on, each group reports the hold to a node that renews its lease there.
@@ -221,10 +226,11 @@ export class KeyHold {
   }
 
   /** With `only`, a hold of other keys stays. Resolves with null or an error. */
-  end({ only }: Pick<RestoreRequest, "only">): Promise<string | null> {
+  end({ only, job }: Pick<RestoreRequest, "only" | "job">): Promise<string | null> {
     assert(this.#setting !== null, "only an open node lets clients in");
-    return this.#setting.update((state) =>
-      state !== undefined && isOfOtherKeys(state, only) ? state : { isHeld: false },
+    return this.#setting.update(
+      (state) => (state !== undefined && isOfOtherKeys(state, only) ? state : { isHeld: false }),
+      this.rightOf(job, "finished"),
     );
   }
 }

@@ -98,7 +98,7 @@ it("deletes nothing once somebody has let the clients in", async () => {
     return remove.call(this, keys);
   });
   onTestFinished(() => spy.mockRestore());
-  await expect(node.restore(from, { prefix: "t/", exact: true })).rejects.toThrow("clients were let in");
+  await expect(node.restore(from, { prefix: "t/", exact: true })).rejects.toThrow("an operator has ended it");
   expect(textOf(await node.get("t/key"))).toBe("later");
 });
 
@@ -167,18 +167,18 @@ it("ends equal to the backup after it was cut off at drawn requests", async () =
   expect(held).toBeGreaterThan(0);
 });
 
-it("refuses what nodes of 0.10.0 cannot do", async () => {
+it("refuses to write beside a node of 0.11.0, which checks no rights", async () => {
   const [cluster, from] = [await TestCluster.start(1), newPath()];
   await cluster.ask(0, "SET", "a", "saved");
   await backup(cluster, from);
   const { survey } = PortsTarget.prototype;
   const spy = vi.spyOn(PortsTarget.prototype, "survey").mockImplementation(async function (this: PortsTarget, request) {
-    return (await survey.call(this, request)).map((answer) => ({ ...answer, knowsExact: undefined }));
+    return (await survey.call(this, request)).map((answer) => ({ ...answer, checksJobs: undefined }));
   });
   onTestFinished(() => spy.mockRestore());
-  for (const options of [EXACT, { prefixes: ["a", "b"] }, { databases: [0, 1] }, {}])
-    await expect(restore(cluster, from, options)).rejects.toThrow("finish the upgrade");
-  expect(await restore(cluster, from, { keepExtra: true })).toMatchObject({ code: 0 });
+  await cluster.ask(0, "SET", "a", "newer");
+  await expect(restore(cluster, from, EXACT)).rejects.toThrow("finish the upgrade");
+  expect(await cluster.connect(0).must("GET", "a")).toBe("newer");
 });
 
 it.each([

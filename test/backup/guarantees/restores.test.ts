@@ -7,7 +7,7 @@ import { NodeTarget } from "../../../src/api/node/node-target.ts";
 import { Corrections } from "../../../src/backup/cluster/corrections.ts";
 import { encodeManifest, type Manifest, readManifest } from "../../../src/backup/manifest.ts";
 import { backupsIn } from "../../../src/backup/backup-list.ts";
-import { KeyClient } from "../../../src/tools/transfer/backup/key-client.ts";
+import { KeyBatches } from "../../../src/backup/restore/key-batches.ts";
 import { connect, loadConfig, openNode, openServer, type PlogClient } from "../../../src/index.ts";
 import { openCluster, PATIENT, STORAGE } from "../../api/real-nodes.ts";
 import { openClient } from "../../server/harness.ts";
@@ -46,7 +46,7 @@ describe("the command", { tags: "slow" }, () => {
     await client.must("MSET", "orders:1", "saved", "users:1", "saved");
     await backup(cluster, from);
     await client.must("MSET", "orders:1", "wrong", "users:1", "newer");
-    const spy = vi.spyOn(KeyClient.prototype, "setStrings").mockRejectedValue(new Error("interrupted"));
+    const spy = vi.spyOn(KeyBatches.prototype, "write").mockRejectedValue(new Error("interrupted"));
     onTestFinished(() => spy.mockRestore());
     const options = { prefixes: ["orders:"], databases: [0], policy: "replace" } as const;
     await expect(restore(cluster, from, options)).rejects.toThrow("interrupted");

@@ -1,6 +1,7 @@
 /** `plogdb restore`: runs a restore through the Redis ports of a cluster, and shows its progress and its result. */
 import type { RestoreAnswer } from "../../../backup/cluster/restore-calls.ts";
 import { NO_REQUEST } from "../../../backup/restore/access.ts";
+import { RightEnded } from "../../../backup/restore/job-right.ts";
 import {
   Restore,
   type RestoreObserver,
@@ -114,6 +115,7 @@ class RestoreCommand {
 
   async #write(): Promise<ExitCode> {
     const [{ access, selection }, startedMs] = [this.#restore, performance.now()];
+    let hasRight = true;
     try {
       const outcome = await this.#restore.run();
       this.#reportKeys(outcome, Number(((performance.now() - startedMs) / 1000).toFixed(1)));
@@ -121,10 +123,11 @@ class RestoreCommand {
       if (selection.isAll) this.#reportUsers(outcome.answer);
       return outcome.isComplete ? EXIT.ok : EXIT.failed;
     } catch (error) {
-      this.#findings.print();
+      hasRight = !(error instanceof RightEnded);
+      if (hasRight) this.#findings.print();
       throw error;
     } finally {
-      if (this.#wasHeld || access.isHeld) reportClients(this.#output, access.isHeld);
+      if (hasRight && (this.#wasHeld || access.isHeld)) reportClients(this.#output, access.isHeld);
     }
   }
 
@@ -173,10 +176,9 @@ class RestoreCommand {
     this.#findings.print();
   }
 
-  #reportUsers(answer: RestoreAnswer | null): void {
+  #reportUsers({ different, hidden }: RestoreAnswer): void {
     const { backup, access } = this.#restore;
     const [saved, count] = [backup.manifest.users, access.userCount];
-    const { different = [], hidden = [] } = answer ?? {};
     const line = (text: string): void => this.#output.line(text);
     if (saved?.length === 0) return;
     const restored = count - different.length;

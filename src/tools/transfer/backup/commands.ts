@@ -158,6 +158,7 @@ async function restore({ from, end, ...flags }: RestoreFlags, command: Command):
     before: beforeOf(flags.before),
     policy: policyOf(flags),
     rate: rateOf(flags),
+    startedMs: 0, // the start of the process
   };
   const { restoreCluster } = await import("./cluster-restore.ts");
   return restoreCluster(options, makeOutput(flags));

@@ -30,16 +30,14 @@ export function librariesOf(codes: readonly string[]): Libraries {
   return new Map(codes.map((code) => [nameOfLibrary(code), code]));
 }
 
-/** Tries the nodes in turn. */
-export function subcommandsOf(nodes: Nodes, command: "FUNCTION" | "ACL"): SubcommandCall {
+/** Tries the nodes in turn. `startOf` gives the words before a subcommand. */
+function callsAt(nodes: Nodes, startOf: (subcommand?: string) => readonly [string, ...string[]]): SubcommandCall {
   let turn = 0;
   return async (...words) => {
     for (const retries = new RetryLimit(); ; turn++) {
       try {
-        return await (await nodes.connect(nodes.entries[turn % nodes.entries.length]?.id ?? "", "libraries")).call(
-          command,
-          ...words,
-        );
+        const connection = await nodes.connect(nodes.entries[turn % nodes.entries.length]?.id ?? "", "libraries");
+        return await connection.call(...startOf(words[0]), ...words);
       } catch (error) {
         if (isRefusal(error)) throw error;
         retries.onFailure(transientProblem(error));
@@ -47,6 +45,15 @@ export function subcommandsOf(nodes: Nodes, command: "FUNCTION" | "ACL"): Subcom
       }
     }
   };
+}
+
+export function aclCallsOf(nodes: Nodes): SubcommandCall {
+  return callsAt(nodes, () => ["ACL"]);
+}
+
+/** The subcommands of FUNCTION. Those that write need the right of the job. */
+export function functionCallsOf(nodes: Nodes, job: string): SubcommandCall {
+  return callsAt(nodes, (subcommand) => (subcommand === "LIST" ? ["FUNCTION"] : ["REPLICA", "FUNCTION", job]));
 }
 
 /** A server without the command has none. */

@@ -11,7 +11,7 @@ import { type SlotSums, summedOfRead } from "../../../backup/restore/slot-sums.t
 import type { Output } from "../../common/output.ts";
 import { readAllKeys } from "./all-keys.ts";
 import { KeyClient } from "./key-client.ts";
-import { copyLibraries, subcommandsOf, librariesOf } from "./libraries.ts";
+import { copyLibraries, functionCallsOf, librariesOf } from "./libraries.ts";
 import { askNode, askPort, insist, type Nodes, transientProblem } from "./nodes.ts";
 import type { Progress } from "./progress.ts";
 
@@ -116,7 +116,7 @@ export class PortsTarget implements RestoreTarget {
 
   loadLibraries(codes: readonly string[]): Promise<boolean> {
     return copyLibraries(
-      subcommandsOf(this.#nodes, "FUNCTION"),
+      functionCallsOf(this.#nodes, this.keys.job),
       librariesOf(codes),
       this.#options.policy,
       this.#output,

@@ -27,7 +27,7 @@ export function addRedis(program: Command): void {
     .option("--once", "copy everything once, and do not follow changes")
     .option("--verify", "compare both sides completely at the end")
     .action(async (from: string, flags: ImportFlags) => {
-      const options = { ...flags, from, isOnce: flags.once === true, isVerified: flags.verify === true };
+      const options = { ...flags, from, isOnce: flags.once === true, isVerified: flags.verify === true, startedMs: 0 };
       const output = makeOutput(flags);
       if (isRedisAddress(from)) {
         const { importFromRedis } = await import("./redis-import.ts");

@@ -18,7 +18,7 @@ import { SourceFiles } from "./source-files.ts";
 import { itemOf, sizeOf, type SourceKey } from "./source-key.ts";
 import { type KeyPlace, Tally } from "./tally.ts";
 import { MAX_STRING_BYTES } from "../../../values/structures/paged-string.ts";
-import { copyLibraries, subcommandsOf } from "../backup/libraries.ts";
+import { copyLibraries, functionCallsOf } from "../backup/libraries.ts";
 
 const GROUP_KEYS = 1000;
 const GROUP_BYTES = 4 << 20;
@@ -29,21 +29,22 @@ export async function importFromFile(options: ImportOptions, output: Output): Pr
   const nodes = await Nodes.withTime(options);
   const source = new SourceFiles(options.from, MAX_STRING_BYTES, nodes.nowMs());
   try {
-    const [running, mark] = [new FileImport(nodes, source, output), new ImportMark(nodes, resolve(options.from))];
+    const running = new FileImport(nodes, source, output);
+    const mark = await ImportMark.open(nodes, resolve(options.from), running.job, options.startedMs);
     await running.check();
     await mark.begin(options.replace === true, output);
     const isCopied = await running.copy();
     if (mark.isResumed) await running.removeOthers(mark);
     const policy = options.replace === true || mark.isResumed ? "replace" : "missing";
-    const hasLibraries = await copyLibraries(subcommandsOf(nodes, "FUNCTION"), source.libraries, policy, output);
+    const hasLibraries = await copyLibraries(functionCallsOf(nodes, running.job), source.libraries, policy, output);
     const isEqual = !options.isVerified || (await running.verify());
     if (source.hasGrown()) {
       const text = `${options.from} is still being written, so the cluster lacks the newest changes`;
       throw new CommandError(EXIT.failed, `${text}: stop the server first, or import from its address`);
     }
-    if (!((isCopied && hasLibraries) || acceptsOmissions(options, output)) || !isEqual) return EXIT.failed;
-    await mark.end();
-    return EXIT.ok;
+    const code = ((isCopied && hasLibraries) || acceptsOmissions(options, output)) && isEqual ? EXIT.ok : EXIT.failed;
+    await mark.end(code);
+    return code;
   } finally {
     source.close();
     await nodes.close();
@@ -65,6 +66,10 @@ class FileImport {
     this.#progress = new Progress(output);
     this.#client = new KeyClient(nodes, this.#progress.onProblem);
     this.#target = new ImportTarget(this.#client);
+  }
+
+  get job(): string {
+    return this.#client.job;
   }
 
   async check(): Promise<void> {

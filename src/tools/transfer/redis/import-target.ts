@@ -4,7 +4,7 @@ import { isUnfinished } from "../../../values/structures/page.ts";
 import { databaseKey, DATABASES } from "../../../base/key.ts";
 import type { AdminOptions } from "../../common/access.ts";
 import type { KeyClient } from "../backup/key-client.ts";
-import { KeyRefused, pagedItemOf, type StringItem, writeStructure } from "../../../backup/restore/key-writer.ts";
+import { deleteKey, KeyRefused, writeItem } from "../../../backup/restore/key-writer.ts";
 import type { Output } from "../../common/output.ts";
 import type { RedisFlags } from "./address.ts";
 import { KeySet } from "../backup/key-set.ts";
@@ -23,6 +23,8 @@ export interface ImportOptions extends AdminOptions, RedisFlags {
   readonly replace?: boolean;
   /** Succeeds although something is left out or simplified. */
   readonly allowMissing?: boolean;
+  /** When the run was started, by `elapsedMs`. Default: when it first asks the cluster. */
+  readonly startedMs?: number;
 }
 
 const MAX_KEY_BYTES = 16 * 1024;
@@ -84,21 +86,15 @@ export class ImportTarget {
 
   /** The keys must be different. */
   async write(items: readonly SourceKey[]): Promise<void> {
-    const isPlain = (item: SourceKey): item is StringItem =>
-      item.kind === "string" && item.value.length <= this.#client.maxValueBytes;
-    const strings = this.#client.setStrings(items.filter(isPlain), "replace", (item, result) => {
-      if (result instanceof KeyRefused) this.refuse(result.message, item);
-      else this.#onWritten(item);
-    });
-    const structures = items.filter((item) => !isPlain(item)).map((item) => this.#tryStructure(item));
-    await Promise.all([strings, ...structures]);
+    await Promise.all(items.map((item) => this.#tryKey(item)));
   }
 
-  async #tryStructure(item: SourceKey): Promise<void> {
+  async #tryKey(item: SourceKey): Promise<void> {
     const write = (): Promise<unknown> =>
-      item.kind === "string" ? writeStructure(this.#client, pagedItemOf(item), "replace") : this.#writeStructure(item);
+      item.kind === "string" ? writeItem(this.#client, item, "replace") : this.#writeStructure(item);
+    const isLarge = sizeOf(item) > (item.kind === "string" ? this.#client.maxValueBytes : LARGE_BYTES);
     try {
-      await (sizeOf(item) < LARGE_BYTES ? write() : (this.#lastLarge = this.#lastLarge.then(write, write)));
+      await (isLarge ? (this.#lastLarge = this.#lastLarge.then(write, write)) : write());
       this.#onWritten(item);
     } catch (error) {
       if (!(error instanceof KeyRefused || error instanceof LimitError)) throw error;
@@ -119,7 +115,7 @@ export class ImportTarget {
     const structure = item.load();
     if (structure.flaw !== null) throw new KeyRefused(structure.flaw);
     if (structure.isTooLarge) throw new KeyRefused(STRUCTURE_TOO_LARGE);
-    await writeStructure(
+    await writeItem(
       this.#client,
       structureItemOf(item, () => structure),
       "replace",
@@ -131,7 +127,7 @@ export class ImportTarget {
   }
 
   async remove(place: KeyPlace): Promise<void> {
-    if (whyNoPlace(place) === null) await this.#client.call(place.database, place.key, "DEL");
+    if (whyNoPlace(place) === null) await deleteKey(this.#client, place);
   }
 
   report(output: Output): void {

@@ -26,7 +26,7 @@ import type { KeyPlace } from "./tally.ts";
 import { hasAllUsers, listUsers, usersOfMasters } from "./users.ts";
 import { currentState, MasterUnknown } from "./server-state.ts";
 import { MAX_STRING_BYTES } from "../../../values/structures/paged-string.ts";
-import { copyLibraries, subcommandsOf, type Libraries, listLibraries } from "../backup/libraries.ts";
+import { aclCallsOf, copyLibraries, functionCallsOf, type Libraries, listLibraries } from "../backup/libraries.ts";
 
 const POLL_MS = 100;
 /** How often the servers are checked, and new masters are looked for. */
@@ -45,9 +45,9 @@ export async function importFromRedis(options: ImportOptions, output: Output): P
   const address = parseRedisAddress(options.from, options);
   const nodes = await Nodes.withTime(options);
   const servers = new RedisServers(address, MAX_STRING_BYTES, () => nodes.nowMs());
-  const running = new RedisImport(nodes, servers, new ImportMark(nodes, nameOf(address)), options, output);
+  const running = new RedisImport(nodes, servers, options, output);
   try {
-    return await running.run();
+    return await running.run(nameOf(address));
   } finally {
     running.close();
     await servers.close();
@@ -58,7 +58,7 @@ export async function importFromRedis(options: ImportOptions, output: Output): P
 class RedisImport {
   readonly #nodes: Nodes;
   readonly #servers: RedisServers;
-  readonly #mark: ImportMark;
+  readonly #job: string;
   readonly #target: ImportTarget;
   readonly #options: ImportOptions;
   readonly #output: Output;
@@ -82,9 +82,9 @@ class RedisImport {
   /** The source is a replica that may be behind. */
   #mayBeStale = false;
   #hasUsers = false;
+  #isResumed = false;
 
-  constructor(nodes: Nodes, servers: RedisServers, mark: ImportMark, options: ImportOptions, output: Output) {
-    this.#mark = mark;
+  constructor(nodes: Nodes, servers: RedisServers, options: ImportOptions, output: Output) {
     this.#nodes = nodes;
     this.#servers = servers;
     this.#options = options;
@@ -92,6 +92,7 @@ class RedisImport {
     this.#progress = new Progress(output);
     const { onProblem } = this.#progress;
     const client = new KeyClient(nodes, onProblem);
+    this.#job = client.job;
     this.#target = new ImportTarget(client);
     const copier = new KeyCopier(servers, this.#target);
     const comparison = new SideComparison(nodes, client, servers, new Differences(this.#target.omitted), onProblem);
@@ -120,22 +121,24 @@ class RedisImport {
     };
   }
 
-  async run(): Promise<ExitCode> {
+  async run(source: string): Promise<ExitCode> {
+    const mark = await ImportMark.open(this.#nodes, source, this.#job, this.#options.startedMs);
     for (const { keys } of await this.#servers.masters()) await keys.state();
-    await this.#mark.begin(this.#options.replace === true, this.#output);
-    const code = await this.#copyAndFollow();
-    if (code === EXIT.ok) await this.#mark.end();
+    await mark.begin(this.#options.replace === true, this.#output);
+    this.#isResumed = mark.isResumed;
+    const code = await this.#copyAndFollow(mark);
+    await mark.end(code);
     if (code === EXIT.ok && !this.#options.isOnce) this.#output.line("The application can use the cluster now.");
     return code;
   }
 
   /** What is missing ends it early, and not only when the application has been stopped. */
-  async #copyAndFollow(): Promise<ExitCode> {
+  async #copyAndFollow(mark: ImportMark): Promise<ExitCode> {
     const slots = this.#options.isOnce ? await this.#restingSlots() : null;
     this.#hasUsers = await this.#checkUsers();
     if (!((await this.#copyLibraries()) && this.#hasUsers) && this.#options.allowMissing !== true)
       return this.#codeFor(false);
-    await this.#copyAll();
+    await this.#copyAll(mark);
     if (slots !== null && (await this.#restingSlots()) !== slots) throw movingSlots();
     if (this.#options.isOnce) {
       const code = await this.#verify(performance.now());
@@ -169,7 +172,7 @@ class RedisImport {
     return slots;
   }
 
-  async #copyAll(): Promise<void> {
+  async #copyAll(mark: ImportMark): Promise<void> {
     const copier = this.#copier;
     const done = () => ({
       share: Math.min(1, this.#seen / Math.max(1, this.#expected)),
@@ -179,10 +182,10 @@ class RedisImport {
     await this.#progress.during("import", done, async () => {
       await this.#copyMasters();
       await copier.untilPresentCopied();
-      if (!this.#mark.isResumed) return;
+      if (!mark.isResumed) return;
       await this.#requestPresent(
         ({ database, key }) => !this.#target.written.has(database, key),
-        () => this.#mark.checkOwnsAll(),
+        () => mark.checkOwnsAll(),
       );
       await copier.untilPresentCopied();
     });
@@ -414,9 +417,9 @@ class RedisImport {
       }
     }
     if (!areEqual) this.#warn("the masters have different libraries of the same name: load the right ones yourself");
-    const [call, before] = [subcommandsOf(this.#nodes, "FUNCTION"), this.#libraries];
+    const [call, before] = [functionCallsOf(this.#nodes, this.#job), this.#libraries];
     for (const name of areListed ? (before?.keys() ?? []) : []) if (!all.has(name)) await call("DELETE", name);
-    const replaces = this.#options.replace === true || this.#mark.isResumed || before !== null;
+    const replaces = this.#options.replace === true || this.#isResumed || before !== null;
     const areThere = await copyLibraries(call, all, replaces ? "replace" : "missing", this.#output);
     if (areThere) this.#libraries = all;
     return areThere && areListed && areEqual;
@@ -425,7 +428,7 @@ class RedisImport {
   /** False: the cluster lacks users of the source. */
   async #checkUsers(): Promise<boolean> {
     const [master] = await this.#servers.masters();
-    const [sources, own] = [await usersOfMasters(this.#servers), await listUsers(subcommandsOf(this.#nodes, "ACL"))];
+    const [sources, own] = [await usersOfMasters(this.#servers), await listUsers(aclCallsOf(this.#nodes))];
     return hasAllUsers(sources, [own], master && userOf(master.keys.address), this.#output);
   }
 

@@ -1,4 +1,4 @@
-/** As much of `node:fs` as a backup uses, in memory. Every directory exists, and no call takes time. */
+/** As much of `node:fs` as a backup uses, in memory. Every directory can be used, and no call takes time. */
 import { constants } from "node:fs";
 import { basename, dirname } from "node:path";
 
@@ -25,7 +25,7 @@ export class MemoryFiles {
     const stat = (path: string) => (files.has(path) ? { size: this.read(path).length, mode: 0o600 } : undefined);
     const nothing = (): void => undefined;
     const open = (path: string, flags: string | number): object => {
-      if (flags === "wx") write(path, "");
+      if (flags === "w" || flags === "wx") write(path, "");
       return promised({
         writeFile: (content: Uint8Array | string) => write(path, content),
         write: (content: Uint8Array, from: number, length: number, at: number) => {
@@ -49,6 +49,7 @@ export class MemoryFiles {
       constants,
       existsSync: (path: string) => files.has(path),
       readFileSync: (path: string, encoding?: "utf8") => (encoding ? this.read(path).toString() : this.read(path)),
+      mkdirSync: (path: string) => write(path, ""), // only a claim is made this way, and only its name is looked at
       readdirSync: list,
       rmSync: remove,
       statSync: stat,
