@@ -1,4 +1,4 @@
-/** The value of a register of verdicts as bytes (J3). Both forms are stored, so both are read permanently. */
+/** The value of a register of verdicts as bytes (J3). Earlier releases have stored the listed form, so it is read permanently. */
 import { assert } from "../base/assert.ts";
 import { ByteReader, ByteWriter } from "../base/cursor.ts";
 import { choice, list, readMessage, record, varint } from "./format.ts";
@@ -12,9 +12,6 @@ export interface VerdictRun {
   readonly verdict: Ruling;
 }
 
-/** "listed" has the fields of each run. "packed" needs level 19, and takes about one byte for a run or a gap. */
-export type VerdictsForm = "listed" | "packed";
-
 /** The rulings of one incarnation from its commit 1 on. A step is a length times STEP_KINDS, plus the index of a ruling or GAP. */
 interface Series {
   readonly incarnation: number;
@@ -27,12 +24,11 @@ const STEP_KINDS = GAP + 1;
 const RUNS = list(record<VerdictRun>({ incarnation: varint, first: varint, last: varint, verdict: choice(RULINGS) }));
 const SERIES = list(record<Series>({ incarnation: varint, steps: list(varint) }));
 
-/** "packed" needs the runs in rising order, and without overlaps. */
-export function encodeVerdicts(runs: readonly VerdictRun[], form: VerdictsForm): Uint8Array {
+/** The runs must be in rising order, and without overlaps. A run or a gap takes about one byte. */
+export function encodeVerdicts(runs: readonly VerdictRun[]): Uint8Array {
   const out = new ByteWriter();
-  out.u8(form === "listed" ? LISTED : PACKED);
-  if (form === "listed") RUNS.write(out, runs);
-  else SERIES.write(out, seriesOf(runs));
+  out.u8(PACKED);
+  SERIES.write(out, seriesOf(runs));
   return out.copy();
 }
 

@@ -123,7 +123,7 @@ export class ProvedConnections {
     this.#vouching.add(socket);
     socket.on("error", () => socket.destroy()).once("secureConnect", () => socket.write(VOUCH + name));
     socket.once("data", (bytes: Buffer) => {
-      isAnswered = true; // a node of 0.10.0 answers with a refusal
+      isAnswered = true;
       if (bytes.toString("latin1") === KNOWN) proved.add(identity);
       socket.destroy();
     });

@@ -3,7 +3,6 @@
  * one member, because a second share of a transaction could be applied a second time (G1).
  */
 import type { Clock, TimerHandle } from "../base/clock.ts";
-import { PROTOCOL_19 } from "../base/levels.ts";
 import { TransientMap } from "../base/transient-map.ts";
 import type { GroupCall } from "../codec/group-call.ts";
 import {
@@ -32,7 +31,6 @@ export interface RemoteCommitsParts extends MemberOrderParts {
   readonly requestTicks: number;
   /** See RemoteKeysParts. */
   readonly firstCall: number;
-  readonly clusterLevel: () => number;
   /** See CallChannel. */
   readonly send: (node: string, message: GroupCall, onUnsent?: () => void) => void;
 }
@@ -120,7 +118,7 @@ export class RemoteCommits {
     member: string,
     request: JointRequest,
   ): (done: JointRequest["done"]) => void {
-    const { clock, requestTicks, clusterLevel } = this.#parts;
+    const { clock, requestTicks } = this.#parts;
     let outcome: JointOutcome | null = null;
     let waiter: JointRequest["done"] | null = null;
     const listen = (): Question =>
@@ -132,7 +130,7 @@ export class RemoteCommits {
     return (done) => {
       const transaction = request.record?.transaction.id;
       waiter = done;
-      if (outcome?.status !== "ok" && transaction !== undefined && clusterLevel() >= PROTOCOL_19) {
+      if (outcome?.status !== "ok" && transaction !== undefined) {
         const question = listen();
         question.recall = { members, transaction };
         this.#recall(number, question.recall);

@@ -211,11 +211,11 @@ describe("a frame of joint commits", () => {
   });
 });
 
-describe.each(["listed", "packed"] as const)("verdicts in the %s form", (form) => {
+describe("verdicts", () => {
   it("are read as they were written, but not if they were cut or extended", async () => {
     await fc.assert(
       fc.property(runs, fc.nat(), (all, cut) => {
-        const bytes = encodeVerdicts(all, form);
+        const bytes = encodeVerdicts(all);
         expect(decodeVerdicts(bytes)).toEqual(all);
         expect(decodeVerdicts(bytes.subarray(0, cut % bytes.length))).toBe(null);
         expect(decodeVerdicts(Uint8Array.of(...bytes, 0))).toBe(null);
@@ -224,12 +224,12 @@ describe.each(["listed", "packed"] as const)("verdicts in the %s form", (form) =
   });
 
   it("can be written again or are refused, whatever their bytes are", async () => {
-    const valid = runs.map((all) => encodeVerdicts(all, form));
+    const valid = runs.map((all) => encodeVerdicts(all));
     await fc.assert(
       fc.property(damaged(valid, 1), (bytes) => {
         const found = decodeVerdicts(bytes);
         const again = compacted(found ?? [], () => false);
-        expect(decodeVerdicts(encodeVerdicts(again, form))).toEqual(again);
+        expect(decodeVerdicts(encodeVerdicts(again))).toEqual(again);
       }),
       { numRuns: 500 },
     );

@@ -46,5 +46,5 @@ it("packs a change of the verdict into one byte", () => {
   const runs = Array.from({ length: 200 }, (_, at) =>
     runOf({ incarnation: 1, sequence: 1e6 + at }, at % 2 ? "commit" : "abort"),
   );
-  expect(encodeVerdicts(runs, "packed").length).toBeLessThan(210);
+  expect(encodeVerdicts(runs).length).toBeLessThan(210);
 });

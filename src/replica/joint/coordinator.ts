@@ -4,7 +4,6 @@
  */
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
-import { PROTOCOL_19 } from "../../base/levels.ts";
 import { packAnswer } from "../../codec/group-call.ts";
 import {
   type Commit,
@@ -228,8 +227,7 @@ export class Coordinator {
 
   /** The values that a decision has seen are gone after it, so more nodes than this one must have them (G8). */
   keepAnswer(commit: Commit, { isRemote = false, record }: JointRequest, answer: JointAnswer): Commit {
-    if (!isRemote || record === null || answer.seen.length === 0 || this.#parts.host.context.level < PROTOCOL_19)
-      return commit;
+    if (!isRemote || record === null || answer.seen.length === 0) return commit;
     return withAnswer(commit, { transaction: record.transaction.id, bytes: packAnswer(answer) });
   }
 

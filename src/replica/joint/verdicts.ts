@@ -4,7 +4,6 @@
  */
 import { assert } from "../../base/assert.ts";
 import { clusterKey, type Key } from "../../base/key.ts";
-import { PROTOCOL_19 } from "../../base/levels.ts";
 import { type Commit, isAfter, type Ruling, type Serial, type Verdict } from "../../codec/joint.ts";
 import { decodeVerdicts, encodeVerdicts, type VerdictRun } from "../../codec/verdicts.ts";
 import type { ReplicaId } from "../../paxos/ballot.ts";
@@ -97,11 +96,10 @@ export class Verdicts {
     return id.coordinator === this.#coordinator && members === this.#members;
   }
 
-  /** The listed form is too large for this limit, which contended keys would meet all the time. */
   isCrowdedFor(commit: Commit): boolean {
-    if (this.#bytes <= CROWDED_BYTES || !this.#decides(commit) || this.#host.context.level < PROTOCOL_19) return false;
+    if (this.#bytes <= CROWDED_BYTES || !this.#decides(commit)) return false;
     const runs = this.#state?.runs.flatMap((run) => this.unfinished(run)) ?? [];
-    this.#bytes = encodeVerdicts(this.compacted(runs), "packed").length;
+    this.#bytes = encodeVerdicts(this.compacted(runs)).length;
     return this.#bytes > CROWDED_BYTES;
   }
 
@@ -173,7 +171,7 @@ export class Verdicts {
 
   #write({ version, runs: before }: State): void {
     const proposals = [...this.#proposals].sort(([a], [b]) => a.id.sequence - b.id.sequence);
-    const { space, level } = this.#host.context;
+    const { space } = this.#host.context;
     const most = space.mayPropose && space.hasEnough ? Infinity : PROPOSALS_WITHOUT_SPACE;
     const added = proposals.slice(0, most).map(([{ id }, verdict]) => {
       const found = rulingOn(id, before);
@@ -182,7 +180,7 @@ export class Verdicts {
       return runOf(id, verdict);
     });
     const runs = this.compacted(before.flatMap((run) => this.unfinished(run)).concat(added));
-    const value = encodeVerdicts(runs, level >= PROTOCOL_19 ? "packed" : "listed");
+    const value = encodeVerdicts(runs);
     this.#bytes = value.length;
     const operation = {
       kind: "set",

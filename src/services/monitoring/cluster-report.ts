@@ -40,7 +40,7 @@ export interface NodeCondition {
   readonly mode: string;
   readonly mapVersion: number;
   readonly drained: boolean;
-  /** The connected nodes that hold no keys. A node of 0.10.0 does not report them. */
+  /** The connected nodes that hold no keys. */
   readonly spares?: readonly { readonly node: string; readonly zone: string; readonly peer: string }[];
   /** Why ordered moves of slots are waiting. Empty if nothing is in the way, or if another node runs the moves. */
   readonly movesWaitFor: string;
@@ -120,7 +120,6 @@ export interface NodeCondition {
   readonly isWarming: boolean;
   /** The certificates in use. */
   readonly certificates: readonly CertificateReport[];
-  /** A node of 0.10.0 does not report them. */
   readonly secrets?: SecretsReport;
   /** Resident memory of the process, and what the machine or the control group allows. */
   readonly memory: {
