@@ -3,7 +3,7 @@
  * then looks for the folders of others. Of two that start together, at least one sees the other.
  *
  * Each change of the directory is a rename out of that folder, or into it. A backup that takes the directory over removes the
- * folder. So the file system refuses every later change of the former holder, wherever that one has stalled (C58).
+ * folder. So the file system refuses every later change of the former holder, wherever that one has stalled (W3).
  */
 import { createHash, randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readlinkSync, rmSync, statSync } from "node:fs";

@@ -1,5 +1,5 @@
 /**
- * The rights of restores and imports to write, as one hidden key (C58). A job gets its right before its first write. It loses
+ * The rights of restores and imports to write, as one hidden key (W1). A job gets its right before its first write. It loses
  * that right when it ends, when another job begins on some of its keys, or when an operator ends all jobs.
  * This file knows only the stored state. Texts have one character per byte.
  */

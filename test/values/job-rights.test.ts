@@ -1,4 +1,4 @@
-// Goal: at most one job may write a key, and never one that started before a later one began (C58).
+// Goal: at most one job may write a key, and never one that started before a later one began (W1).
 import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { scopeOf } from "../../src/backup/restore/job-right.ts";

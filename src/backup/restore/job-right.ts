@@ -1,4 +1,4 @@
-/** The right of one run of a restore or import to write. The nodes keep it, and check it for each write (C58). */
+/** The right of one run of a restore or import to write. The nodes keep it, and check it for each write (W1). */
 import { DATABASES } from "../../base/key.ts";
 import { elapsedMs } from "../../storage/real-timers.ts";
 import type { JobScope } from "../../values/job-rights.ts";

@@ -61,7 +61,7 @@ async function mark({ importing, job }: RestoreRequest, { restoreHold }: Server)
   return isNeeded ? restoreHold.mark(importing ?? undefined, job) : null;
 }
 
-/** Returns the users that keep other rules, or an error. A repetition after the end of the job only compares (C58). */
+/** Returns the users that keep other rules, or an error. A repetition after the end of the job only compares (W2). */
 async function storeUsers(request: RestoreRequest, { clock, users, restoreHold }: Server): Promise<string[] | string> {
   const { job } = request;
   const isOver = job !== undefined && (await restoreHold.rightOf(job, "finished")()) === null;

@@ -30,7 +30,7 @@ export async function listNames(host: ExtraKeysHost, { prefix, from }: RequestOf
     : { keys: [...page.keys], next: String(page.next) };
 }
 
-/** The stamps were read before the right and the hold are checked here (C58). */
+/** The stamps were read before the right and the hold are checked here (W2). */
 export async function deleteHeld(
   { service }: ExtraKeysHost,
   { job, keys, stamps }: RequestOf<"delete">,
@@ -41,10 +41,11 @@ export async function deleteHeld(
   if (typeof held === "string") return { problem: held };
   if (!keys.every((key) => held?.has({ database: databaseOf(key), key: clientBytes(key) })))
     return { problem: "ERR clients were let in during the restore, so it deletes no further keys: run it again" };
-  const run = (keyspace: Keyspace): void => {
+  const run = (keyspace: Keyspace): null => {
     for (const [at, key] of keys.entries())
       if (keyspace.isUnchanged(key, stamps[at] ?? -1) && keyspace.delete(key)) keyspace.notify(key, "g", "del");
+    return null;
   };
   const failure = await runCall(service, { keys, access: "write", run });
-  return typeof failure === "string" ? { problem: failure } : {};
+  return failure === null ? {} : { problem: failure };
 }

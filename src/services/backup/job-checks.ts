@@ -1,7 +1,7 @@
 /**
  * A node's part in the rights of restores and imports (values/job-rights.ts). Each write of a job takes three steps: read the
  * state that it replaces, check the right, and write on condition that the state is unchanged. A client that writes after the
- * right has ended changes that state. So no delay of the job, the network or the node can undo that client's write (C58).
+ * right has ended changes that state. So no delay of the job, the network or the node can undo that client's write (W2).
  */
 import type { JobsSeen } from "../../backup/cluster/calls.ts";
 import type { Call, CallOutcome } from "../../executor/call.ts";
@@ -14,7 +14,7 @@ import type { Keyspace } from "../../values/keyspace.ts";
 type Executing = Pick<ReachedParts, "executor">;
 
 /** A string is an error that begins with its code. */
-export async function runCall<Result extends object | boolean | void>(
+export async function runCall<Result extends object | boolean | null>(
   { executor }: Executing,
   call: Call<Result>,
 ): Promise<Result | string> {

@@ -177,7 +177,7 @@ export class KeyHold {
     return this.#isUnmarking ? undefined : this.#importing;
   }
 
-  /** For a change of a shared setting by a job (C58). */
+  /** For a change of a shared setting by a job (W2). */
   rightOf(job: string | undefined, stage?: JobStage): Precondition {
     const host = this.#host;
     return () => (host === null ? Promise.resolve(CLOSED) : checkJob(host.service, job, stage));

@@ -1,4 +1,4 @@
-/** Sets strings and deletes keys for a restore or import, with one commit for each request, while the job has its right (C58). */
+/** Sets strings and deletes keys for a restore or import, with one commit for each request, while the job has its right (W2). */
 import { MOST_NAMES, type RequestOf, type ShortAnswer, type Written, WRITTEN } from "../../backup/cluster/calls.ts";
 import { databaseKey, type Key } from "../../base/key.ts";
 import { isStructure, type KeyValue, readKeyValues } from "../../codec/key-value.ts";

@@ -1,7 +1,7 @@
 /**
  * The right of `plogdb cluster replace` to remove data. It covers only the stores that the command has found at its start, and
  * only while the command holds their locks. So a run that stalls and continues later cannot touch a store that a node has used
- * meanwhile (C58).
+ * meanwhile (W4).
  */
 import { closeSync, constants, existsSync, readdirSync, statSync } from "node:fs";
 import type { ServerConfig } from "../../config/index.ts";

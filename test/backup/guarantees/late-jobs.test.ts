@@ -1,4 +1,4 @@
-// Goal: a restore, import or backup that stalls at any moment, and continues after a second run, undoes nothing (C58).
+// Goal: a restore, import or backup that stalls at any moment, and continues after a second run, undoes nothing (W1 to W3).
 // Method: real nodes. A run is held before a drawn one of its steps: a request, a commit at its node, or a change of a file.
 import { AsyncLocalStorage } from "node:async_hooks";
 import { globSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
@@ -37,8 +37,8 @@ type Methods = readonly (readonly [prototype: object, name: string])[];
 class Stall {
   steps = 0;
   #moment = Infinity;
-  #reached = Promise.withResolvers<void>();
-  #thaw = Promise.withResolvers<void>();
+  #reached: PromiseWithResolvers<void> = Promise.withResolvers();
+  #thaw: PromiseWithResolvers<void> = Promise.withResolvers();
   readonly #inside = new AsyncLocalStorage<boolean>();
 
   constructor(methods: Methods) {
@@ -252,7 +252,7 @@ it("gives no effect to a request that a stalled node serves after its restore ha
   onTestFinished(() => void (Connection.prototype.call = call));
   Connection.prototype.call = function (this: Connection, ...words) {
     if (words[0] === "REPLICA") sent.push(words.map((word) => (typeof word === "string" ? word : Buffer.from(word))));
-    return call.apply(this, words);
+    return call.call(this, ...words);
   };
   const trial = trialAt(client, Promise.resolve.bind(Promise), () =>
     restore(cluster, from, { policy: "replace", exact: true }),

@@ -79,7 +79,7 @@ it.each([64, 100])("knows the extents of an old store of %d MiB, so that its lik
   expect(newStoresOf(config)).toMatchObject([{ oldExtentBytes: extentBytesOf(mib << 20) }]);
 });
 
-it("touches only the store that it has found at its start, and keeps nodes away meanwhile (C58)", async () => {
+it("touches only the store that it has found at its start, and keeps nodes away meanwhile (W4)", async () => {
   const { plan } = (await planned(1)).node(0);
   const config = loadConfig(plan.configFile, {}, {});
   const open = () => openStore({ path: plan.dataDir, size: "64MiB", name: config.nodeId });
@@ -157,13 +157,13 @@ describe("the disks of a node", { tags: "slow" }, () => {
       n3.process = isRefused ? first : second;
       if (isRefused) first.child.kill("SIGCONT");
       await n3.serving();
-      for (const key of KEYS) await n3.insist(["SET", key, `${round}`]);
+      for (const key of KEYS) await n3.insist(["SET", key, "v".repeat(round + 1)]);
       await until("n3 votes with all keys", hasAllKeys);
       const volume = statSync(join(n3.plan.dataDir, "volume.plog")).ino;
       first.child.kill("SIGCONT");
       if (!isRefused) expect(await first.exited).not.toBe(0);
       expect([n3.alive, statSync(join(n3.plan.dataDir, "volume.plog")).ino]).toEqual([true, volume]);
-      for (const key of KEYS) expect(String(await n3.insist(["STRLEN", key]))).toBe("1");
+      for (const key of KEYS) expect(await n3.insist(["STRLEN", key])).toBe(round + 1);
     }
   });
 

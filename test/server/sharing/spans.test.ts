@@ -1,7 +1,7 @@
 // Goal: a range or watch of a prefix shows no value that `get` would deny, whatever selectors the user has.
 import { expect, it, onTestFinished } from "vitest";
 import { sessionsOf } from "../../../src/api/sessions/sessions.ts";
-import { connect } from "../../../src/index.ts";
+import { connect, type PlogError } from "../../../src/index.ts";
 import { PATIENT_MS } from "../../support/patience.mjs";
 import { TestCluster } from "../../support/test-cluster.ts";
 
@@ -36,6 +36,8 @@ it.for([
       return null;
     })(),
   ];
-  const shown = await Promise.all(calls.map((call) => call.then(String, ({ code }: { code: string }) => code)));
+  const shown = await Promise.all(
+    calls.map((call) => call.then(String, (error: unknown) => (error as PlogError).code)),
+  );
   expect(shown).toEqual(calls.map(() => expected));
 });

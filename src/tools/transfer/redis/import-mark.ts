@@ -1,7 +1,7 @@
 /**
  * Decides whether an import may write. A cluster with keys is refused, unless all of them stem from an unfinished import of the
  * same source. A mark in the cluster says so, and the nodes remove it when anybody else writes. An import that may write takes
- * the right to all keys, so an earlier run that has stalled writes nothing more (C58).
+ * the right to all keys, so an earlier run that has stalled writes nothing more (W1).
  */
 import { ABOUT_CLUSTER, type AskGroup } from "../../../backup/cluster/calls.ts";
 import {
