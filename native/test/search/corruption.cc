@@ -54,6 +54,19 @@ Subject MakeSubject(size_t volumes, uint64_t seed, uint64_t extents) {
   return subject;
 }
 
+Subject WithoutSummaries(Subject subject) {
+  subject.whole = CopyOf(subject.whole);
+  const std::vector<uint8_t> zeros(kBlockBytes);
+  for (const auto& disk : subject.whole) {
+    for (uint64_t offset = 0; offset < disk->bytes(); offset += kBlockBytes) {
+      uint32_t magic = 0;
+      std::memcpy(&magic, disk->ReadSectors(offset).data(), sizeof(magic));
+      if (magic == kSummaryMagic) disk->WriteSectors(offset, zeros);
+    }
+  }
+  return subject;
+}
+
 std::string Judge(const Subject& subject, const Disks& disks, LossCounts* verdict) {
   const auto fixture = MakeFixture(subject.script, disks);
   ++verdict->stores;

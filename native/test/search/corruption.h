@@ -27,6 +27,10 @@ struct Subject {
 // Overwrites and deletes keys of all sizes until two extents of each volume are full. Needs ExtentSize(kSmallExtent).
 Subject MakeSubject(size_t volumes, uint64_t seed, uint64_t extents = 8);
 
+// The closed store as if no summary had reached the disk. An opening then scans all extents, and must find damage by
+// the references of runs. With summaries it looks at hardly any run of a subject (D17).
+Subject WithoutSummaries(Subject subject);
+
 struct LossCounts {
   uint64_t stores = 0;
   uint64_t corrupt_keys = 0;

@@ -36,6 +36,17 @@ SLOW_CASE("damage: every opening reports the key of every flipped byte") {
   CHECK(verdict.unknown == 0 && verdict.corrupt_keys > verdict.stores / 20);
 }
 
+CASE("damage: an opening without summaries reports flipped bytes too, also in the open extent (D17)") {
+  const ExtentSize small(kSmallExtent);
+  const Subject subject = WithoutSummaries(MakeSubject(1, settings().seed));
+  LossCounts verdict;
+  ForSome((kUsedBytes + kSmallExtent / 2) / 61, 17, [&](uint64_t number) {
+    CHECK_NO_VIOLATION("byte " + std::to_string(number * 61), Judge(subject, Flipped(subject, number * 61), &verdict));
+  });
+  Print("flips", verdict);
+  CHECK(verdict.corrupt_keys > verdict.stores / 20);
+}
+
 CASE("damage: misdirected, swapped and outdated blocks are reported") {
   const ExtentSize small(kSmallExtent);
   const Subject subject = MakeSubject(1, settings().seed + 1);
