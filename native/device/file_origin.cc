@@ -3,6 +3,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <linux/btrfs.h>
 #include <linux/fs.h>
 #include <linux/magic.h>
 #include <sys/ioctl.h>
@@ -17,6 +18,7 @@
 #include <climits>
 #include <cstdio>
 #include <cstdlib>
+#include <cstring>
 
 namespace plogdb {
 namespace {
@@ -29,15 +31,25 @@ constexpr size_t kRunDigits = 20;
 constexpr uint64_t kEarliestBirth = 100'000'000'000'000'000;
 
 // The kernel's struct statx, which musl and older versions of glibc do not declare.
-struct BirthFacts {
+struct ExtendedFacts {
   uint32_t mask;
-  uint8_t before[76];
-  uint64_t seconds;
-  uint32_t nanoseconds;
+  uint32_t block_bytes;
+  uint64_t attributes;
+  uint8_t before[64];
+  uint64_t birth_seconds;
+  uint32_t birth_nanoseconds;
   uint8_t after[164];
 };
-static_assert(sizeof(BirthFacts) == 256);
+static_assert(sizeof(ExtendedFacts) == 256 && offsetof(ExtendedFacts, birth_seconds) == 80);
 constexpr uint32_t kBirthTimeMask = 0x800;
+constexpr uint64_t kMountRootAttribute = 0x2000;  // since Linux 5.8
+constexpr uint64_t kNanosecondsPerSecond = 1'000'000'000;
+
+// All 0 if the call fails.
+ExtendedFacts ExtendedFactsOf(int fd) {
+  ExtendedFacts facts{};
+  return syscall(SYS_statx, fd, "", AT_EMPTY_PATH, kBirthTimeMask, &facts) == 0 ? facts : ExtendedFacts{};
+}
 
 FileIdentity IdentityOf(int fd) {
   FileIdentity identity;
@@ -45,11 +57,16 @@ FileIdentity IdentityOf(int fd) {
   if (fstat(fd, &facts) == 0) identity.inode = facts.st_ino;
   uint64_t generation = 0;
   if (ioctl(fd, FS_IOC_GETVERSION, &generation) == 0) identity.generation = generation & UINT32_MAX;
-  BirthFacts birth{};
-  const bool has_birth = syscall(SYS_statx, fd, "", AT_EMPTY_PATH, kBirthTimeMask, &birth) == 0 &&
-                         (birth.mask & kBirthTimeMask) != 0 && birth.seconds != 0;
-  if (has_birth) identity.birth = birth.seconds * 1'000'000'000 + birth.nanoseconds;
+  const ExtendedFacts extended = ExtendedFactsOf(fd);
+  if ((extended.mask & kBirthTimeMask) != 0 && extended.birth_seconds != 0) {
+    identity.birth = extended.birth_seconds * kNanosecondsPerSecond + extended.birth_nanoseconds;
+  }
   return identity;
+}
+
+bool IsOnBtrfs(int fd) {
+  struct statfs file_system {};
+  return fstatfs(fd, &file_system) == 0 && static_cast<uint32_t>(file_system.f_type) == BTRFS_SUPER_MAGIC;
 }
 
 // Release 0.10.0 noted one number: the time of birth, or else the inode.
@@ -57,6 +74,13 @@ bool IsNotedFile(const Superblock& super, const FileIdentity& file) {
   if (super.file.is_known()) return IsSameFile(super.file, file);
   if (super.file_id == 0 || super.file_id == file.birth || super.file_id == file.inode) return true;
   return super.file_id >= kEarliestBirth && file.birth == 0;
+}
+
+// Release 0.11.0 noted no file system. A copy on a new one was born between the noted file and now. The time that btrfs
+// reports after it has lost the real one is hardly ever in that span.
+bool IsBornSince(const FileIdentity& noted, const FileIdentity& file) {
+  const std::chrono::nanoseconds now = std::chrono::system_clock::now().time_since_epoch();
+  return noted.birth >= kEarliestBirth && file.birth > noted.birth && file.birth <= static_cast<uint64_t>(now.count());
 }
 
 bool IsNameOfMark(const std::string& name) {
@@ -72,12 +96,7 @@ std::string DigitsOf(uint64_t run) {
 }
 
 // The log of btrfs can omit the generation of a renamed file. A commit of the whole file system has it.
-bool FlushNewFile(int fd) {
-  struct statfs file_system {};
-  const bool is_btrfs =
-      fstatfs(fd, &file_system) == 0 && static_cast<uint32_t>(file_system.f_type) == BTRFS_SUPER_MAGIC;
-  return (is_btrfs ? syncfs(fd) : fsync(fd)) == 0;
-}
+bool FlushNewFile(int fd) { return (IsOnBtrfs(fd) ? syncfs(fd) : fsync(fd)) == 0; }
 
 bool FlushParentOf(int folder) {
   const int parent = openat(folder, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -107,6 +126,27 @@ FileOrigin::~FileOrigin() {
 }
 
 FileIdentity FileOrigin::file() const { return IdentityOf(fd_); }
+
+// ext4 and XFS draw generations at random, so their files need no such id, and an operator may change their UUIDs.
+// btrfs counts inodes and generations from the start on each new disk, and a snapshot keeps them.
+FileSystemId FileOrigin::file_system() const {
+  FileSystemId id{};
+  btrfs_ioctl_get_subvol_info_args subvolume{};
+  if (!IsOnBtrfs(fd_) || ioctl(fd_, BTRFS_IOC_GET_SUBVOL_INFO, &subvolume) < 0) return id;  // success can be above 0
+  std::memcpy(id.data(), subvolume.uuid, id.size());
+  // Old versions of mkfs gave the top subvolume no UUID.
+  btrfs_ioctl_fs_info_args whole{};
+  if (IsZero(id) && ioctl(fd_, BTRFS_IOC_FS_INFO, &whole) >= 0) std::memcpy(id.data(), whole.fsid, id.size());
+  return id;
+}
+
+bool FileOrigin::is_mounted_alone() const { return (ExtendedFactsOf(fd_).attributes & kMountRootAttribute) != 0; }
+
+bool FileOrigin::IsOnNotedFileSystem(const Superblock& super) const {
+  const FileSystemId present = file_system();
+  if (IsZero(present)) return true;
+  return IsZero(super.file_system) ? !IsBornSince(super.file, file()) : super.file_system == present;
+}
 
 bool FileOrigin::has_space() const {
   struct statvfs file_system {};
@@ -141,13 +181,13 @@ bool FileOrigin::IsCopy(const Superblock& super, uint64_t newest_run) {
   const std::vector<Mark> marks = Marks();
   const auto is_later = [&](const Mark& mark) { return RunOf(mark.name) > newest_run; };
   const auto is_noted = [&](const Mark& mark) { return IsSameFile(mark.identity, super.mark); };
-  if (!IsNotedFile(super, file()) || std::ranges::any_of(marks, is_later)) return true;
-  return super.mark.is_known() && std::ranges::none_of(marks, is_noted);
+  if (!IsNotedFile(super, file()) || !IsOnNotedFileSystem(super) || std::ranges::any_of(marks, is_later)) return true;
+  return super.mark.is_known() && !is_mounted_alone() && std::ranges::none_of(marks, is_noted);
 }
 
 FileIdentity FileOrigin::AddMark() {
   struct stat volume {};
-  if (folder_path_.empty() || !has_space() || fstat(fd_, &volume) != 0) return {};
+  if (folder_path_.empty() || is_mounted_alone() || !has_space() || fstat(fd_, &volume) != 0) return {};
   if (folder_ < 0 && mkdir(folder_path_.c_str(), 0700) == 0) OpenFolder();
   if (folder_ < 0) return {};
   const auto now = std::chrono::system_clock::now().time_since_epoch();
@@ -158,7 +198,7 @@ FileIdentity FileOrigin::AddMark() {
   for (const int created : {folder_, fd}) {
     [[maybe_unused]] const int ignored = fchown(created, volume.st_uid, volume.st_gid);
   }
-  // A volume that is mounted into a container by itself would outlive a mark beside it.
+  // Before Linux 5.8, only the device shows that a volume is mounted alone.
   struct stat mark {};
   const bool lasts = fstat(fd, &mark) == 0 && mark.st_dev == volume.st_dev && FlushNewFile(fd) && fsync(folder_) == 0 &&
                      FlushParentOf(folder_);

@@ -27,6 +27,9 @@ class FileOrigin {
   ~FileOrigin();
 
   FileIdentity file() const;
+  FileSystemId file_system() const;
+  // True if the file is a mount of its own, as in a container. It then outlives the folder around it, and has no mark.
+  bool is_mounted_alone() const;
   // False if the file system is so full that its last space must stay for the opening.
   bool has_space() const;
   // `newest_run` is what recovery has found in the volume. A mark that cannot be read counts as gone.
@@ -45,6 +48,7 @@ class FileOrigin {
     FileIdentity identity;
   };
 
+  bool IsOnNotedFileSystem(const Superblock& super) const;
   void OpenFolder();
   std::vector<Mark> Marks() const;
   void KeepRenaming(std::string name);

@@ -169,6 +169,9 @@ struct FileIdentity {
   bool operator==(const FileIdentity&) const = default;
 };
 
+// The UUID of a subvolume of btrfs, in which the numbers of a FileIdentity are unique (D47). All 0 = none, or unknown.
+using FileSystemId = std::array<uint8_t, 16>;
+
 // It fits into one sector, so a torn write leaves the old content or the new one.
 struct Superblock {
   uint64_t magic;
@@ -190,13 +193,15 @@ struct Superblock {
   uint64_t file_id;       // all that release 0.10.0 knows of `file`: its birth, or else its inode; 0 = unknown
   AcceptedLoss accepted;  // in volume 0
   EndMarks ends;
-  FileIdentity file;  // that had the volume at the last opening
-  FileIdentity mark;  // see device/file_origin.h
+  FileIdentity file;         // that had the volume at the last opening
+  FileIdentity mark;         // see device/file_origin.h
+  FileSystemId file_system;  // of both
 };
 static_assert(offsetof(Superblock, times_copied) == 140 && offsetof(Superblock, file_id) == 144);
 static_assert(offsetof(Superblock, accepted) == 152 && offsetof(Superblock, ends) == 160);
 static_assert(offsetof(Superblock, file) == 416 && offsetof(Superblock, mark) == 440);
-static_assert(sizeof(Superblock) == 464 && offsetof(Superblock, crc) == 8);
+static_assert(offsetof(Superblock, file_system) == 464);
+static_assert(sizeof(Superblock) == 480 && offsetof(Superblock, crc) == 8);
 static_assert(offsetof(Superblock, version) == 12 && offsetof(Superblock, copy) == 14);
 static_assert(offsetof(Superblock, store_id) == 16 && offsetof(Superblock, volume_bytes) == 32);
 static_assert(offsetof(Superblock, extent_bytes) == 40 && offsetof(Superblock, block_bytes) == 48);

@@ -48,6 +48,7 @@ void TakeNewerNotes(const Superblock& copy, Superblock* super) {
   super->file_id = copy.file_id;
   super->file = copy.file;
   super->mark = copy.mark;
+  super->file_system = copy.file_system;
 }
 
 // An unreadable copy counts as damaged.

@@ -34,7 +34,8 @@ void NoteOrigin(const BlockDevice& device, FileOrigin* origin, bool has_copy, Su
   if (!has_copy && device.shares_blocks() && !origin->has_space()) return;  // writing the superblock could fail
   super->file = origin->file();
   super->file_id = super->file.birth;
-  if (has_copy || !super->mark.is_known()) super->mark = origin->AddMark();
+  super->file_system = origin->file_system();
+  if (has_copy || !super->mark.is_known() || origin->is_mounted_alone()) super->mark = origin->AddMark();
 }
 
 }  // namespace
@@ -70,7 +71,9 @@ Status StoreImpl::NoteTrust(const RecoveryResult& recovered, OpenReport* report)
   for (size_t i = 0; i < volumes_.size(); ++i) {
     TrackedDevice& device = *volumes_[i]->device;
     Superblock& super = volumes_[i]->identity.super;
-    const auto noted = [&super] { return std::tuple(super.accepted, super.times_copied, super.file, super.mark); };
+    const auto noted = [&super] {
+      return std::tuple(super.accepted, super.times_copied, super.file, super.mark, super.file_system);
+    };
     const auto before = noted();
     if (i == 0 && options_.on_loss != OnLoss::kReport) super.accepted = LossOf(recovered);
     // All volumes count, or one that is put back twice would give the same sum twice. A new store may find the marks
