@@ -1,5 +1,5 @@
 // The exports of the addon: the class of the store object, the constants of the packed buffers, a clock that Node
-// does not offer, a write to sockets, a checksum, an exit, and the tools of the disk benchmark.
+// does not offer, a write to sockets, a checksum, an exit, an fsync, and the tools of the disk benchmark.
 #include <napi.h>
 #include <time.h>
 #include <unistd.h>
@@ -7,6 +7,7 @@
 #include "base/crc32c.h"
 #include "binding/batch_layout.h"
 #include "binding/disk_tools.h"
+#include "binding/file_sync.h"
 #include "binding/sockets.h"
 #include "binding/store_object.h"
 
@@ -50,6 +51,7 @@ Napi::Object Init(Napi::Env env, Napi::Object exports) {
   exports.Set("send", Napi::Function::New<plogdb::binding::Send>(env));
   exports.Set("crc32c", Napi::Function::New<Checksum>(env));
   exports.Set("accept", Napi::Function::New<plogdb::binding::Accept>(env));
+  exports.Set("fsync", Napi::Function::New<plogdb::binding::Fsync>(env));
   plogdb::binding::ExportDiskTools(env, exports);
   return exports;
 }

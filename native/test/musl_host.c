@@ -60,5 +60,5 @@ int main(int count, char** arguments) {
   Value (*init)(void*, Value) = (Value(*)(void*, Value))dlsym(addon, "napi_register_module_v1");
   if (init == NULL || init(&env, &object) != &object) return 1;
   printf("%d exports, %d constants\n", exported, constants);
-  return exported == 17 && constants > 10 && last_function != NULL ? 0 : 1;
+  return exported == 18 && constants > 10 && last_function != NULL ? 0 : 1;
 }

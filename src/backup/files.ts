@@ -6,6 +6,7 @@ import { createHash, type Hash } from "node:crypto";
 import { constants } from "node:fs";
 import { chmod, type FileHandle, link, open, readdir, rm, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { syncFile } from "../storage/file-sync.ts";
 import { makeDirectory } from "../storage/make-directory.ts";
 import { BackupError } from "./backup-error.ts";
 import { CLAIM_NAME, DirectoryClaim } from "./directory-claim.ts";
@@ -89,7 +90,7 @@ export async function flushDirectory(directory: string): Promise<void> {
   if (process.platform === "win32") return; // it has no flush for directories
   const handle = await open(directory, constants.O_RDONLY);
   try {
-    await ifSupported(named(directory, handle.sync()));
+    await ifSupported(named(directory, syncFile(handle)));
   } finally {
     await handle.close();
   }
@@ -101,7 +102,7 @@ export async function writeWhole(claim: DirectoryClaim, name: string, content: U
   const handle = await claim.withDraft(name, (draft) => open(draft, "w", OWNER_ONLY));
   try {
     await named(path, handle.writeFile(content));
-    await named(path, handle.sync());
+    await named(path, syncFile(handle));
   } finally {
     await handle.close();
   }
@@ -155,7 +156,7 @@ export class DataFile {
 
   /** Returns the SHA-256 of the content. */
   async finish(): Promise<string> {
-    await named(this.#path, this.#handle.sync());
+    await named(this.#path, syncFile(this.#handle));
     await this.#handle.close();
     await this.#claim.publish(this.name);
     return this.#hash.digest("hex");

@@ -1,6 +1,7 @@
 /** Creates a directory whose path a user has given, for commands and stores. */
-import { closeSync, fsyncSync, mkdirSync, openSync, statSync } from "node:fs";
+import { closeSync, mkdirSync, openSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
+import { syncDescriptor } from "./file-sync.ts";
 import { checkNewPlace } from "./places/place.ts";
 
 /**
@@ -29,7 +30,7 @@ function flushParent(path: string): void {
   let parent: number | null = null;
   try {
     parent = openSync(dirname(path), "r");
-    fsyncSync(parent);
+    syncDescriptor(parent);
   } catch (error) {
     // No flush is possible without the right to read the parent, or where the file system has none for directories.
     if (!(error instanceof Error && "code" in error && (error.code === "EACCES" || error.code === "EINVAL")))

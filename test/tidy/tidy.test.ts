@@ -32,7 +32,7 @@ const ALLOWED: readonly { readonly ban: string; readonly files: RegExp; readonly
   { ban: "a timer", files: /^src\/node\/system-clock\.ts$/, why: "ticks are made here" },
   {
     ban: "a timer",
-    files: /^src\/storage\/native\/volume-watch\.ts$/,
+    files: /^src\/storage\/native\/(volume|mark)-watch\.ts$/,
     why: "watches real files, never simulated ones",
   },
   {
@@ -42,6 +42,7 @@ const ALLOWED: readonly { readonly ban: string; readonly files: RegExp; readonly
   },
   { ban: "a timer", files: /^src\/storage\/real-timers\.ts$/, why: "the source of all real timers" },
   { ban: "a promise", files: /^src\/storage\/real-timers\.ts$/, why: "made for the layers above" },
+  { ban: "a promise", files: /^src\/storage\/file-sync\.ts$/, why: "made for the layers above" },
   { ban: "a promise", files: /^src\/node\/promises\.ts$/, why: "made for the layers above" },
   { ban: "a random source", files: /^src\/node\/system-clock\.ts$/, why: "seeds the node's own random" },
 ];

@@ -148,6 +148,9 @@ export interface Addon extends DiskTools {
   readonly crc32c?: (bytes: Uint8Array) => number;
   /** The descriptor of a connection that waits at a listening socket, or -1. */
   readonly accept: (descriptor: number) => number;
+  /** Gives 0, or the negative errno. With `onEnd`, a thread of Node's pool waits for the disk. */
+  fsync(descriptor: number): number;
+  fsync(descriptor: number, onEnd: (errno: number) => void): void;
 }
 
 let loaded: Addon | null = null;
