@@ -14,7 +14,7 @@ constexpr uint64_t kEntriesPerStep = 4096;
 void DropTombstone(std::string_view key, uint64_t lsn, KeyIndex* index, ExtentMap* extents) {
   DeadRecords dead;
   if (!index->EraseTombstone(AsBytes(key), KeyHash(AsBytes(key)), lsn, &dead)) return;
-  for (uint32_t i = 0; i < dead.count; ++i) extents->ReleaseLive(dead.record[i].place.block, dead.record[i].bytes);
+  for (uint32_t i = 0; i < dead.count; ++i) extents->ReleaseLive(dead.record[i].place.block, dead.record[i].tally);
 }
 
 bool TombstoneSweep::Begin() {

@@ -1,6 +1,7 @@
 // Varints for directories and summaries: 1 to 10 bytes with seven bits each, lowest bits first.
 #pragma once
 
+#include <bit>
 #include <cstdint>
 #include <span>
 #include <vector>
@@ -11,6 +12,8 @@ inline void AppendVarint(uint64_t value, std::vector<uint8_t>* out) {
   for (; value >= 0x80; value >>= 7) out->push_back(static_cast<uint8_t>(value | 0x80));
   out->push_back(static_cast<uint8_t>(value));
 }
+
+inline uint32_t VarintBytes(uint64_t value) { return (static_cast<uint32_t>(std::bit_width(value | 1)) + 6) / 7; }
 
 // Returns false if `bytes` ends within the integer.
 inline bool ReadVarint(std::span<const uint8_t>* bytes, uint64_t* value) {

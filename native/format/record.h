@@ -60,4 +60,34 @@ inline uint64_t RecordBytes(const Record& record) {
   return RecordBytes(record.head_bytes, record.key.size(), record.value_bytes);
 }
 
+// The sums of some records. They wrap around, so a tally can also hold a difference.
+struct RecordTally {
+  uint64_t count = 0;
+  uint64_t head_bytes = 0;
+  uint64_t key_bytes = 0;
+  uint64_t value_bytes = 0;
+
+  uint64_t bytes() const { return RecordBytes(head_bytes, key_bytes, value_bytes); }
+  bool Contains(const RecordTally& part) const {
+    return count >= part.count && head_bytes >= part.head_bytes && key_bytes >= part.key_bytes &&
+           value_bytes >= part.value_bytes;
+  }
+  void operator+=(const RecordTally& more) {
+    *this = {count + more.count, head_bytes + more.head_bytes, key_bytes + more.key_bytes,
+             value_bytes + more.value_bytes};
+  }
+  void operator-=(const RecordTally& less) {
+    *this = {count - less.count, head_bytes - less.head_bytes, key_bytes - less.key_bytes,
+             value_bytes - less.value_bytes};
+  }
+  bool operator==(const RecordTally&) const = default;
+};
+
+inline RecordTally TallyOf(size_t head_bytes, size_t key_bytes, uint64_t value_bytes) {
+  return {1, head_bytes, key_bytes, value_bytes};
+}
+inline RecordTally TallyOf(const Record& record) {
+  return TallyOf(record.head_bytes, record.key.size(), record.value_bytes);
+}
+
 }  // namespace plogdb

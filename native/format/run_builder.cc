@@ -39,6 +39,11 @@ EncodedRecordHead EncodeRecordHead(const Record& record) {
   return out;
 }
 
+uint32_t DirectoryEntryBytes(const Record& record) {
+  return 1 + VarintBytes(record.lsn) + VarintBytes(record.position) + VarintBytes(record.erased_below) +
+         VarintBytes(record.key.size()) + static_cast<uint32_t>(record.key.size());
+}
+
 void AppendDirectoryEntry(const Record& record, std::vector<uint8_t>* out) {
   // One byte holds the kind and `above`, the distance from the lowest retained position, which is 0 or 1.
   const uint64_t above = record.kind == RecordKind::kPut ? record.position - record.lowest_retained : 0;

@@ -26,6 +26,7 @@ EncodedRecordHead EncodeRecordHead(const Record& record);
 
 // A directory lists the records of the preceding run, without header and value. An entry has at most this many bytes.
 inline constexpr uint64_t DirectoryEntryBound(size_t key_bytes) { return 1 + 4 * 10 + 3 + key_bytes; }
+uint32_t DirectoryEntryBytes(const Record& record);
 void AppendDirectoryEntry(const Record& record, std::vector<uint8_t>* out);
 
 // The ids and the store-wide state that are written into a run. The sequencer issues the ticket when the run is

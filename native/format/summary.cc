@@ -52,6 +52,7 @@ void SummaryBuilder::GiveUp() {
 void SummaryBuilder::AddRun(const FoundRun& run) {
   const bool first = history_.first_id == 0;
   history_.Add(run);
+  fill_.run_blocks = run.reference.end() - place_.first_block();
   if (first) before_ = run.newest_runs[place_.volume.number];
   const bool odd = run.reference.first_id < generation_ || (first && run.reference.first_id != generation_);
   if (odd || before_.records != 0 || history_.next_extents.size() > kMaxNextExtents) GiveUp();
@@ -78,6 +79,7 @@ void SummaryBuilder::Put(std::span<const uint8_t> bytes) {
 }
 
 void SummaryBuilder::AddRecord(const Record& record) {
+  fill_.Add(record);
   if (!usable_) return;
   const bool next_lsn = record.lsn == cursor_.lsn + 1;
   const bool next_place = record.place.block == cursor_.next.block && record.place.offset == cursor_.next.offset;
@@ -108,6 +110,7 @@ void SummaryBuilder::AddRecord(const Record& record) {
   PLOGDB_ASSERT(entry_.size() + record.key.size() - shared <= SummaryEntryBound(record.key.size()), "D12");
   Put(entry_);
   Put(AsBytes(record.key.substr(shared)));
+  fill_.summary_bytes = stream_bytes_;
   last_key_ = record.key;
   cursor_.Advance(record);
   max_lsn_ = std::max(max_lsn_, record.lsn);

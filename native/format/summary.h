@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/align.h"
+#include "format/extent_fill.h"
 #include "format/extent_history.h"
 #include "format/format.h"
 #include "format/record.h"
@@ -71,11 +72,13 @@ class SummaryBuilder {
   // Call this if the extent has damage or was not read completely. The extent then gets no summary. Its last block is
   // still written, with zeros, to erase any trailer that an earlier generation left there.
   void GiveUp();
+  void CountCopyRun() { ++fill_.copy_runs; }
 
   uint32_t extent() const { return place_.extent; }
   uint64_t generation() const { return generation_; }
   bool usable() const { return usable_; }
   const ExtentHistory& history() const { return history_; }
+  const ExtentFill& fill() const { return fill_; }
 
   // Length of the summary with `more_bytes` of further entries, trailer included.
   uint32_t blocks(uint64_t more_bytes = 0) const { return BlocksForStream(stream_bytes_ + more_bytes) + 1; }
@@ -95,6 +98,7 @@ class SummaryBuilder {
   const uint64_t generation_;
   bool usable_ = true;
   ExtentHistory history_;
+  ExtentFill fill_;
   RunReference before_;
   std::vector<std::unique_ptr<AlignedBuffer>> chunks_;
   uint64_t stream_bytes_ = 0;

@@ -268,7 +268,7 @@ struct StoreStats {
   uint64_t bytes_total = 0;                   // usable now: less than the limit if the file system is nearly full
   uint64_t bytes_limit = 0;                   // size of the volumes
   uint64_t bytes_allocated = 0;               // that the volumes occupy on the disk
-  uint64_t live_bytes = 0;                    // of live records, with their entries in directories and summaries
+  uint64_t live_bytes = 0;                    // of current records, with all that lists them (space/extent_use.h)
   uint64_t flushes = 0;
   uint64_t runs = 0;
   uint64_t checkpoint_runs = 0;  // runs without records, seals included (D17)
@@ -285,8 +285,8 @@ struct StoreStats {
   uint64_t key_bytes = 0;    // the most that the index needs for its keys, also while the store opens (D36)
   uint64_t cache_hits = 0;
   uint64_t cache_misses = 0;
-  uint64_t bytes_usable = 0;  // without the reserved extents
-  uint64_t dead_bytes = 0;    // in sealed extents that merge can free
+  uint64_t bytes_usable = 0;  // without the reserved extents, and the gaps that live records leave
+  uint64_t dead_bytes = 0;    // that merge can free: obsolete and superseded records, and padding
   uint64_t free_extents = 0;
   uint64_t kept_extents = 0;  // contain evidence of a loss, so they are never reused
   uint64_t total_extents = 0;

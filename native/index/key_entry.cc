@@ -51,7 +51,7 @@ Slot* KeyEntry::Find(uint64_t position) {
 
 void KeyEntry::ReleaseSlot(uint32_t index, DeadRecords* dead) {
   PLOGDB_ASSERT(index < slots, "D5");
-  dead->Add(slot[index].place, BytesOf(slot[index]));
+  dead->Add(slot[index].place, TallyOfSlot(slot[index]));
   ReleaseValue(&slot[index]);
   if (index == 0 && slots == 2) slot[0] = slot[1];
   --slots;
@@ -63,14 +63,14 @@ void KeyEntry::ReleaseValue(Slot* of) {
 }
 
 void KeyEntry::HideSuperseded() {
-  if (superseded().bytes == 0 || Newest() != &slot[1] || (slot[1].header[kFlagsOffset] & kChosenFlag) == 0) return;
+  if (!superseded().exists() || Newest() != &slot[1] || (slot[1].header[kFlagsOffset] & kChosenFlag) == 0) return;
   slot[0].hidden = true;
   slot[0].header.fill(0);
 }
 
 void KeyEntry::ReleaseTombstone(DeadRecords* dead) {
   PLOGDB_ASSERT(tombstone, "D13");
-  dead->Add(tombstone_place, TombstoneBytes());
+  dead->Add(tombstone_place, TallyOfTombstone());
   tombstone = false;
   tombstone_corrupt = false;
 }
@@ -92,11 +92,11 @@ Record KeyEntry::OnlyRecord() const {
 bool KeyEntry::ApplyDrop(const Record& record, DeadRecords* dead, const PlaceOrder* order) {
   const bool twin = tombstone && record.lsn == erased_below;
   if (record.lsn < erased_below || (record.lsn == erased_below && !twin)) {
-    dead->Add(record.place, RecordBytes(record));
+    dead->Add(record.place, TallyOf(record));
     return false;
   }
   if (twin && !Prefers(record, tombstone_corrupt, tombstone_place, order)) {
-    dead->Add(record.place, RecordBytes(record), true);
+    dead->Add(record.place, TallyOf(record), true);
     return false;
   }
   Erase(record.lsn, dead);
@@ -104,7 +104,7 @@ bool KeyEntry::ApplyDrop(const Record& record, DeadRecords* dead, const PlaceOrd
   if (twin) dead->record[dead->count - 1].twin = true;
   // A later record repeats the deletion's LSN, so this tombstone is obsolete.
   if (slots > 0 || MutantOn(Mutant::kTombstoneDroppedEarly)) {
-    dead->Add(record.place, RecordBytes(record));
+    dead->Add(record.place, TallyOf(record));
     return false;
   }
   tombstone = true;
@@ -126,7 +126,7 @@ void KeyEntry::Erase(uint64_t below, DeadRecords* dead) {
 // Handles the second copy of a record that merge has copied.
 bool KeyEntry::ApplyTwin(const Record& record, Slot* same, DeadRecords* dead, const PlaceOrder* order) {
   if (!Prefers(record, same->corrupt, same->place, order)) {
-    dead->Add(record.place, RecordBytes(record), true);
+    dead->Add(record.place, TallyOf(record), true);
     return false;
   }
   ReleaseSlot(static_cast<uint32_t>(same - slot.data()), dead);
@@ -138,7 +138,7 @@ bool KeyEntry::ApplyTwin(const Record& record, Slot* same, DeadRecords* dead, co
 bool KeyEntry::Apply(const Record& record, DeadRecords* dead, const PlaceOrder* order) {
   if (record.kind == RecordKind::kDrop) return ApplyDrop(record, dead, order);
   if (record.lsn < erased_below) {
-    dead->Add(record.place, RecordBytes(record));
+    dead->Add(record.place, TallyOf(record));
     return false;
   }
   Erase(record.erased_below, dead);
@@ -149,7 +149,7 @@ bool KeyEntry::Apply(const Record& record, DeadRecords* dead, const PlaceOrder* 
   if (same != nullptr && same->lsn == record.lsn && !by_place) return ApplyTwin(record, same, dead, order);
   const bool older = newest != nullptr && newest->lsn > record.lsn && !by_place;
   if (older && (record.position < newest->lowest_retained || (same != nullptr && same->lsn > record.lsn))) {
-    dead->Add(record.place, RecordBytes(record));
+    dead->Add(record.place, TallyOf(record));
     return false;
   }
   const uint64_t lowest_retained = older ? newest->lowest_retained : record.lowest_retained;

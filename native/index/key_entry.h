@@ -30,7 +30,7 @@ struct Slot : StoredRecord {
 // A record that is no longer current: its bytes on disk are obsolete.
 struct DeadRecord {
   RecordPlace place;
-  uint64_t bytes = 0;
+  RecordTally tally;
   // The record is still current: merge made two copies of it, and this is the obsolete one.
   bool twin = false;
 };
@@ -39,7 +39,9 @@ struct DeadRecord {
 // longer needed. Merge removes it by rewriting the upper record, which is at the place `upper`.
 struct Superseded {
   RecordPlace upper;
-  uint64_t bytes = 0;  // key and value; 0 = there is none
+  RecordTally tally;
+
+  bool exists() const { return tally.count > 0; }
 };
 
 // The effect of one change on a key's superseded record.
@@ -54,7 +56,7 @@ struct DeadRecords {
   uint32_t count = 0;
   SupersededChange superseded;
 
-  void Add(RecordPlace place, uint64_t bytes, bool twin = false) { record[count++] = {place, bytes, twin}; }
+  void Add(RecordPlace place, const RecordTally& tally, bool twin = false) { record[count++] = {place, tally, twin}; }
 };
 
 struct KeyEntry {
@@ -91,11 +93,11 @@ struct KeyEntry {
   uint64_t lowest_retained() const;  // of the newest record; 0 if there is none
   Superseded superseded() const {
     if (slots < 2 || !slot[1].decided) return {};
-    return {slot[1].place, key.size() + slot[0].value_bytes};
+    return {slot[1].place, TallyOfSlot(slot[0])};
   }
-  bool IsNeeded(const Slot& of) const { return !of.hidden && (&of != &slot[0] || superseded().bytes == 0); }
-  uint64_t BytesOf(const Slot& of) const { return RecordBytes(of.head_bytes, key.size(), of.value_bytes); }
-  uint64_t TombstoneBytes() const { return RecordBytes(tombstone_head_bytes, key.size(), 0); }
+  bool IsNeeded(const Slot& of) const { return !of.hidden && (&of != &slot[0] || !superseded().exists()); }
+  RecordTally TallyOfSlot(const Slot& of) const { return TallyOf(of.head_bytes, key.size(), of.value_bytes); }
+  RecordTally TallyOfTombstone() const { return TallyOf(tombstone_head_bytes, key.size(), 0); }
   StoredRecord TombstoneRecord() const {
     return {.lsn = erased_below,
             .place = tombstone_place,

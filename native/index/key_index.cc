@@ -135,7 +135,7 @@ void KeyIndex::SetHeader(std::span<const uint8_t> key, uint64_t hash, uint64_t p
     slot->decided |= decided;
   }
   if (hides_superseded_) edit.entry.HideSuperseded();
-  if (MutantOn(Mutant::kSupersededFreedEarly) && edit.entry.superseded().bytes > 0) edit.entry.ReleaseSlot(0, dead);
+  if (MutantOn(Mutant::kSupersededFreedEarly) && edit.entry.superseded().exists()) edit.entry.ReleaseSlot(0, dead);
   if (dead != nullptr) dead->superseded = {before, edit.entry.superseded()};
   shard->End(&edit);
 }
@@ -151,7 +151,7 @@ void KeyIndex::MarkChosen(std::string_view key, uint64_t hash, uint64_t lsn, Ext
   if (hides_superseded_) edit.entry.HideSuperseded();
   // Under the shard's lock, because the writer subtracts these bytes again when merge moves the record.
   const Superseded below = edit.entry.superseded();
-  if (below.bytes > 0) extents->AddSuperseded(below.upper.block, below.bytes);
+  if (below.exists()) extents->AddSuperseded(below.upper.block, below.tally);
   shard->End(&edit);
 }
 

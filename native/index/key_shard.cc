@@ -50,7 +50,7 @@ uint64_t DigestOfEntry(const KeyEntry& entry, uint32_t digest_offset) {
 Contribution ContributionOf(const KeyEntry& entry, uint32_t digest_offset) {
   Contribution out;
   out.corrupt = entry.corrupt() ? 1 : 0;
-  if (entry.tombstone) out.tombstone_bytes = static_cast<uint32_t>(entry.TombstoneBytes());
+  if (entry.tombstone) out.tombstone_bytes = static_cast<uint32_t>(entry.TallyOfTombstone().bytes());
   const Slot* newest = entry.Newest();
   if (newest == nullptr) return out;
   out.live = 1;
@@ -259,7 +259,7 @@ bool KeyShard::InsertAlone(const LoadItem& item, const uint8_t* packed) {
 
 void KeyShard::End(Edit* edit, Slot* fresh, std::span<const uint8_t> value) {
   KeyEntry& entry = edit->entry;
-  if (entry.superseded().bytes > 0) entry.ReleaseValue(&entry.slot[0]);
+  if (entry.superseded().exists()) entry.ReleaseValue(&entry.slot[0]);
   const bool wanted = fresh != nullptr && entry.IsNeeded(*fresh);
   if (wanted) PLOGDB_ASSERT(value.size() == fresh->value_bytes, "D35");
   for (uint32_t i = 0; i < entry.released_count; ++i) {

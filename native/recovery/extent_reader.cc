@@ -46,7 +46,7 @@ RecordSink::RecordSink(KeyIndex* index, const std::vector<VolumeParts>* volumes,
   }
 }
 
-LiveCount& RecordSink::CountOf(uint32_t volume, RecordPlace place) {
+RecordTally& RecordSink::CountOf(uint32_t volume, RecordPlace place) {
   if (volume == last_volume_ && place.block - last_first_block_ < last_blocks_) return *last_live_;
   const Geometry& geometry = (*volumes_)[volume].geometry;
   const uint32_t extent = geometry.extent_of(place.block);
@@ -65,19 +65,13 @@ void RecordSink::Apply(const Record& record) {
     highest_left_out_[volume] = std::max(highest_left_out_[volume], record.lsn);
     return;
   }
-  LiveCount& live = CountOf(volume, record.place);
-  ++live.records;
-  live.bytes += static_cast<int64_t>(RecordBytes(record));
+  CountOf(volume, record.place) += TallyOf(record);
   loader_.Add(record, hash);
 }
 
 void RecordSink::OnDead(uint64_t hash, const DeadRecords& dead) {
   const uint32_t volume = VolumeOfKey(hash, volumes_->size());
-  for (uint32_t i = 0; i < dead.count; ++i) {
-    LiveCount& live = CountOf(volume, dead.record[i].place);
-    --live.records;
-    live.bytes -= static_cast<int64_t>(dead.record[i].bytes);
-  }
+  for (uint32_t i = 0; i < dead.count; ++i) CountOf(volume, dead.record[i].place) -= dead.record[i].tally;
 }
 
 void RecordSink::DropTombstone(std::string_view key, uint64_t lsn) {
@@ -92,8 +86,7 @@ void RecordSink::Add(const RecordSink& other) {
   for (size_t volume = 0; volume < live_.size(); ++volume) {
     highest_left_out_[volume] = std::max(highest_left_out_[volume], other.highest_left_out_[volume]);
     for (size_t extent = 0; extent < live_[volume].size(); ++extent) {
-      live_[volume][extent].records += other.live_[volume][extent].records;
-      live_[volume][extent].bytes += other.live_[volume][extent].bytes;
+      live_[volume][extent] += other.live_[volume][extent];
     }
   }
 }
@@ -189,12 +182,17 @@ bool ExtentReader::ApplySummary(const ExtentPlace& place, const SummaryView& vie
   context_->generations->Set(place.volume.number, place.extent, view.generation);
   SummaryEntries entries(place, view, *stream);
   Record record;
-  while (entries.Next(&record)) sink_->Apply(record);
+  while (entries.Next(&record)) {
+    sink_->Apply(record);
+    found->fill.Add(record);
+  }
   if (!entries.complete()) return false;
   found->generation = view.generation;
   found->summarized = true;
   found->read_end = place.end_block();
   found->end = view.trailer.seal.end();
+  found->fill.run_blocks = found->end - place.first_block();
+  found->fill.summary_bytes = view.trailer.stream_bytes;
   found->touched = true;
   found->history = view.history;
   found->max_id = view.trailer.seal.first_id + view.trailer.seal.blocks - 1;
@@ -218,6 +216,7 @@ void ExtentReader::TakeRecords(const ExtentPlace& place, ExtentScan* scan, Exten
     AppendDirectoryEntry(record, &found->directory);
     ++found->directory_entries;
   });
+  if (summary != nullptr) found->fill = summary->fill();
   const bool fits = summary != nullptr && found->end + summary->blocks() <= place.end_block();
   if (!fits || !summary->usable()) found->summary.reset();
 }
@@ -279,12 +278,16 @@ ExtentFinding ExtentReader::Scan(uint32_t volume, uint32_t extent, bool whole, u
     found.tail_unreadable = true;
     found.Lose({found.end, unreadable_.to});
   }
-  if (!found.damaged && !scan.runs().empty() &&
-      (!sealed || context_->sealed_summaries.fetch_add(1, std::memory_order_relaxed) < kMaxSealedSummaries)) {
+  const bool is_whole = !found.damaged && !scan.runs().empty();
+  if (is_whole) {
     found.summary = std::make_unique<SummaryBuilder>(place, found.generation);
     for (const FoundRun& run : scan.runs()) found.summary->AddRun(run);
   }
   TakeRecords(place, &scan, &found);
+  // A summary beyond the limit has only served to count what the extent holds.
+  if (is_whole && sealed && context_->sealed_summaries.fetch_add(1, std::memory_order_relaxed) >= kMaxSealedSummaries) {
+    found.summary.reset();
+  }
   return found;
 }
 

@@ -23,13 +23,6 @@
 
 namespace plogdb {
 
-// Current records and bytes of an extent, as differences. One thread can add a record and another one remove it, so
-// only the sum over all threads is meaningful.
-struct LiveCount {
-  int64_t records = 0;
-  int64_t bytes = 0;
-};
-
 // The generations of all extents, each set before the extent's records are applied. Of two copies of a record, the one
 // in the newer generation wins (D4). Callable from any thread.
 class GenerationTable {
@@ -65,7 +58,8 @@ class GenerationOrder : public PlaceOrder {
   const Geometry* const geometry_;
 };
 
-// Passes records to the index and counts the current ones. Each thread has its own.
+// Passes records to the index and counts the current ones. Each thread has its own. One thread can add a record and
+// another one remove it, so only the sum over all threads is meaningful.
 class RecordSink : public LoadObserver {
  public:
   RecordSink(KeyIndex* index, const std::vector<VolumeParts>* volumes, const GenerationTable* generations);
@@ -81,7 +75,7 @@ class RecordSink : public LoadObserver {
   uint64_t highest_left_out(uint32_t volume) const { return highest_left_out_[volume]; }
 
   uint64_t max_lsn() const { return max_lsn_; }
-  const LiveCount& live(uint32_t volume, uint32_t extent) const {
+  const RecordTally& live(uint32_t volume, uint32_t extent) const {
     PLOGDB_ASSERT(loader_.empty(), "D17");
     return live_[volume][extent];
   }
@@ -90,14 +84,14 @@ class RecordSink : public LoadObserver {
   void OnDead(uint64_t hash, const DeadRecords& dead) override;
 
  private:
-  LiveCount& CountOf(uint32_t volume, RecordPlace place);
+  RecordTally& CountOf(uint32_t volume, RecordPlace place);
 
   KeyIndex* const index_;
   const std::vector<VolumeParts>* const volumes_;
-  std::vector<GenerationOrder> orders_;       // by volume
-  std::vector<std::vector<LiveCount>> live_;  // by volume and extent
+  std::vector<GenerationOrder> orders_;         // by volume
+  std::vector<std::vector<RecordTally>> live_;  // by volume and extent
   // The most recently used counter, because consecutive records are usually in one extent.
-  LiveCount* last_live_ = nullptr;
+  RecordTally* last_live_ = nullptr;
   uint32_t last_volume_ = 0;
   uint32_t last_first_block_ = 0;
   uint32_t last_blocks_ = 0;
@@ -124,6 +118,7 @@ struct ExtentFinding {
   std::vector<SalvagedRecord> salvaged;
   std::optional<RunReference> proven;  // see ExtentScan::ProvenTail
   ExtentHistory history;
+  ExtentFill fill;
   std::optional<ReferencedRun> before;  // the run before the extent's first one, in another extent
   uint64_t max_id = 0;
   uint64_t max_lsn = 0;            // of all records, from a summary; 0 after a scan

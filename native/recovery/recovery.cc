@@ -382,6 +382,7 @@ void Recovery::RestoreExtents(uint32_t volume, const WriterStart& start) {
     ExtentMap* map = volumes_[volume].extents;
     map->Restore(extent, state, facts.kept(volumes_[volume].geometry.first_data_block(extent)));
     if (facts.generation != 0) map->SetGeneration(extent, facts.generation, facts.FirstWatermark());
+    if (state == ExtentState::kOpen || state == ExtentState::kSealed) map->SetFill(extent, facts.fill);
     if (facts.generation == 0 && facts.unreadable.to > 0) map->SetUnreadable(extent);
   }
 }
@@ -389,12 +390,10 @@ void Recovery::RestoreExtents(uint32_t volume, const WriterStart& start) {
 void Recovery::RestoreLive() {
   for (uint32_t volume = 0; volume < volumes_.size(); ++volume) {
     for (uint32_t extent = 0; extent < facts_[volume].extents.size(); ++extent) {
-      const LiveCount& live = sink_.live(volume, extent);
-      PLOGDB_ASSERT(live.records >= 0 && live.bytes >= 0, "D10");
+      const RecordTally& live = sink_.live(volume, extent);
+      PLOGDB_ASSERT(live.count <= INT64_MAX && live.bytes() <= INT64_MAX, "D10: no sum is negative");
       ExtentMap* map = volumes_[volume].extents;
-      if (live.records > 0) {
-        map->AddLive(LiveChange{extent, static_cast<uint32_t>(live.records), static_cast<uint64_t>(live.bytes)});
-      }
+      if (live.count > 0) map->AddLive(LiveChange{extent, live});
       map->FreeIfDead(extent);
     }
   }

@@ -111,7 +111,7 @@ class Recovery {
   std::unordered_map<uint64_t, const Record*> DamagedByLsn() const;
   void ApplySalvaged();
   void RestoreExtents(uint32_t volume, const WriterStart& start);
-  bool IsLive(uint32_t volume, uint32_t extent) const { return sink_.live(volume, extent).records > 0; }
+  bool IsLive(uint32_t volume, uint32_t extent) const { return sink_.live(volume, extent).count > 0; }
   void RestoreLive();
   void FindStart(uint32_t volume, WriterStart* start, RunReference* reference);
   void PassSummaries(uint32_t volume, WriterStart* start);

@@ -106,8 +106,7 @@ bool ExtentMap::IsOpenExtentStuck() const {
 }
 
 uint32_t ExtentMap::MissingForReuse() const {
-  const uint64_t data_bytes = uint64_t{geometry_.data_blocks()} * kPayloadBytes;
-  const uint64_t live = (live_bytes_ + data_bytes - 1) / data_bytes;
+  const uint64_t live = (live_bytes_ + rule_.extent_bytes() - 1) / rule_.extent_bytes();
   const uint64_t used = extents_.size() - free_;
   const uint64_t enough =
       std::max(kUsedPerLive * live + kUsedBesides, grows_ ? 0 : kFreelyUsedBytes / geometry_.extent_bytes);

@@ -41,6 +41,7 @@ uint32_t ExtentMap::WantedFree(const Geometry& geometry) {
 ExtentMap::ExtentMap(const Geometry& geometry, const TombstoneTotal* tombstones, size_t volumes, bool grows,
                      bool is_replica)
     : geometry_(geometry),
+      rule_(geometry, is_replica),
       tombstones_(tombstones),
       volumes_(volumes),
       grows_(grows),
@@ -50,8 +51,7 @@ ExtentMap::ExtentMap(const Geometry& geometry, const TombstoneTotal* tombstones,
       active_(std::min(geometry.extents(), g_reach_rule.small_extents)),
       allocated_blocks_(grows ? 0 : geometry.volume_bytes / kBlockBytes),
       free_(geometry.extents()),
-      incomplete_(grows ? geometry.extents() : 0),
-      futile_limit_(2 * uint64_t{geometry.extents()}) {
+      incomplete_(grows ? geometry.extents() : 0) {
   for (Extent& extent : extents_) extent.allocated_blocks = grows ? 0 : geometry.extent_blocks();
 }
 
@@ -98,10 +98,12 @@ void ExtentMap::Open(uint32_t extent) {
   Extent& it = extents_[extent];
   PLOGDB_ASSERT(it.state == ExtentState::kNext, "extent state");
   if (!MutantOn(Mutant::kFreedWhileRead)) {
-    PLOGDB_ASSERT(it.live_records == 0 && it.reads == 0, "D3");
+    PLOGDB_ASSERT(it.live.count == 0 && it.reads == 0, "D3");
   }
   it.state = ExtentState::kOpen;
   it.stuck_at = 0;
+  it.layout = {};
+  Recount(&it);
   open_ = extent;
   next_ = kNoExtent;
   CountFree(it, -1);
@@ -117,6 +119,7 @@ void ExtentMap::Seal(uint32_t extent) {
   open_ = kNoExtent;
   --writable_;
   free_blocks_ = 0;
+  Recount(&extents_[extent]);
   MaybeFree(&extents_[extent]);
 }
 
@@ -132,7 +135,7 @@ void ExtentMap::FreeIfDead(uint32_t extent) {
 
 bool ExtentMap::MaybeFree(Extent* extent) {
   const bool read = extent->reads > 0 && !MutantOn(Mutant::kFreedWhileRead);
-  if (extent->state != ExtentState::kSealed || extent->live_records > 0 || read || extent->kept) return false;
+  if (extent->state != ExtentState::kSealed || extent->live.count > 0 || read || extent->kept) return false;
   extent->state = ExtentState::kFree;
   CountFree(*extent, MutantOn(Mutant::kFreeCountedTwice) ? 2 : 1);
   ++freed_;
@@ -143,21 +146,37 @@ void ExtentMap::AddLive(const LiveChange& change) {
   const std::lock_guard<std::mutex> lock(mutex_);
   Extent& extent = extents_[change.extent];
   PLOGDB_ASSERT(extent.state == ExtentState::kOpen || extent.state == ExtentState::kSealed, "D10");
-  extent.live_records += change.records;
-  extent.live_bytes += change.bytes;
-  live_bytes_ += change.bytes;
-  live_records_ += change.records;
+  extent.live += change.records;
+  live_ += change.records;
+  Recount(&extent);
 }
 
 bool ExtentMap::ReleaseLive(const LiveChange& change) {
   const std::lock_guard<std::mutex> lock(mutex_);
   Extent& extent = extents_[change.extent];
-  PLOGDB_ASSERT(extent.live_records >= change.records && extent.live_bytes >= change.bytes, "D10");
-  extent.live_records -= change.records;
-  extent.live_bytes -= change.bytes;
-  live_bytes_ -= change.bytes;
-  live_records_ -= change.records;
+  PLOGDB_ASSERT(extent.live.Contains(change.records), "D10");
+  extent.live -= change.records;
+  live_ -= change.records;
+  Recount(&extent);
   return MaybeFree(&extent);
+}
+
+void ExtentMap::SetFill(uint32_t extent, const ExtentFill& fill) {
+  const ExtentLayout layout = rule_.LayoutOf(fill);
+  const std::lock_guard<std::mutex> lock(mutex_);
+  extents_[extent].layout = layout;
+  Recount(&extents_[extent]);
+}
+
+void ExtentMap::Recount(Extent* extent) {
+  live_bytes_ -= extent->use.live_bytes;
+  extent->use = rule_.UseOf(extent->layout, extent->live, extent->state == ExtentState::kSealed);
+  live_bytes_ += extent->use.live_bytes;
+}
+
+// For records whose extents are not known: they are taken to be listed like the average live one.
+uint64_t ExtentMap::Footprint(const RecordTally& records) const {
+  return rule_.Footprint(records, rule_.ScaleOf(live_, live_bytes_));
 }
 
 void ExtentMap::PinForRead(uint32_t block) {
@@ -214,7 +233,7 @@ bool ExtentMap::Reserve(const SpaceNeed& need) {
     peak_blocks_ = std::max(peak_blocks_, 2 * (reserved_.blocks + need.blocks));
     return false;
   }
-  if (need.space_class != SpaceClass::kMerge) futile_ = 0;
+  if (need.space_class != SpaceClass::kMerge) NoteChange(need.blocks * kPayloadBytes);
   if (need.space_class == SpaceClass::kMerge) copy_blocks_ += need.blocks;
   reserved_.Add(need);
   return true;
@@ -287,8 +306,8 @@ uint64_t ExtentMap::HeadroomLocked() const {
   if (!Fits(LowSpaceNeed())) return 0;
   if (victim_ == kNoExtent) return HeadroomWith(FreeInOpenExtent());
   const Extent& victim = extents_[victim_];
-  const uint64_t copied = victim_bytes_ - std::min(victim_bytes_, Footprint(victim.live_records, victim.live_bytes));
-  return HeadroomWith(FreeInOpenExtent() + copied / kBlockBytes);
+  const uint64_t copied = victim_bytes_ - std::min(victim_bytes_, victim.use.live_bytes);
+  return HeadroomWith(FreeInOpenExtent() + copied / kPayloadBytes);
 }
 
 uint64_t ExtentMap::Headroom() const {
@@ -334,19 +353,19 @@ SpaceLevel ExtentMap::Level() const {
 
 uint32_t ExtentMap::LiveRecords(uint32_t extent) const {
   const std::lock_guard<std::mutex> lock(mutex_);
-  return extents_[extent].live_records;
+  return static_cast<uint32_t>(extents_[extent].live.count);
 }
 
 uint64_t ExtentMap::LiveRecords() const {
   const std::lock_guard<std::mutex> lock(mutex_);
-  return live_records_;
+  return live_.count;
 }
 
 std::vector<uint32_t> ExtentMap::LiveByAge() const {
   const std::lock_guard<std::mutex> lock(mutex_);
   std::vector<uint32_t> live;
   for (uint32_t extent = 0; extent < active_; ++extent) {
-    if (extents_[extent].live_records > 0) live.push_back(extent);
+    if (extents_[extent].live.count > 0) live.push_back(extent);
   }
   std::ranges::sort(live, {}, [this](uint32_t extent) { return std::pair(extents_[extent].generation, extent); });
   return live;
@@ -355,7 +374,7 @@ std::vector<uint32_t> ExtentMap::LiveByAge() const {
 bool ExtentMap::BeginScrub(uint32_t extent) {
   const std::lock_guard<std::mutex> lock(mutex_);
   Extent& it = extents_[extent];
-  if (it.live_records == 0 || (it.state != ExtentState::kSealed && it.state != ExtentState::kOpen)) return false;
+  if (it.live.count == 0 || (it.state != ExtentState::kSealed && it.state != ExtentState::kOpen)) return false;
   ++it.reads;
   it.scrubbed = true;
   return true;
@@ -396,21 +415,29 @@ void ExtentMap::AddStats(StoreStats* stats) const {
   const std::lock_guard<std::mutex> lock(mutex_);
   const uint64_t used = extents_.size() - free_;
   const uint64_t reachable = used + FreeLocked();
-  const uint64_t data_bytes = uint64_t{geometry_.data_blocks()} * kPayloadBytes;
   stats->bytes_used += used * geometry_.extent_bytes;
   stats->bytes_total += reachable * geometry_.extent_bytes;
   stats->bytes_limit += geometry_.volume_bytes;
-  stats->bytes_usable += (reachable - std::min<uint64_t>(reachable, kReservedExtents)) * data_bytes;
-  stats->live_bytes += Footprint(live_records_, live_bytes_);
   stats->free_extents += FreeLocked();
   stats->total_extents += reachable;
   stats->extents_freed += freed_;
   stats->bytes_allocated += allocated_blocks_ * kBlockBytes;
+  uint64_t gap_bytes = 0;
+  RecordTally superseded;
   for (const Extent& extent : Active()) {
     if (extent.kept) ++stats->kept_extents;
-    if (extent.state != ExtentState::kSealed || extent.kept) continue;
-    stats->dead_bytes += data_bytes - std::min(data_bytes, Footprint(extent.live_records, extent.live_bytes));
+    if (extent.kept || extent.state == ExtentState::kFree || extent.state == ExtentState::kNext) continue;
+    gap_bytes += extent.use.gap_bytes;
+    superseded += extent.superseded;
+    stats->dead_bytes += extent.use.dead_bytes;
   }
+  // A superseded record keeps its extent in use, but only until merge needs the space (D36).
+  const uint64_t superseded_bytes = std::min(live_bytes_, Footprint(superseded));
+  stats->live_bytes += live_bytes_ - superseded_bytes;
+  stats->dead_bytes += superseded_bytes;
+  const uint64_t unreserved = (reachable - std::min<uint64_t>(reachable, kReservedExtents)) * rule_.extent_bytes();
+  // Small values can also fill a part of the reserved extents.
+  stats->bytes_usable += std::max(unreserved - std::min(unreserved, gap_bytes), live_bytes_ - superseded_bytes);
 }
 
 }  // namespace plogdb

@@ -15,6 +15,7 @@
 #include "device/tracked_device.h"
 #include "format/format.h"
 #include "include/store.h"
+#include "space/extent_use.h"
 #include "space/tombstone_total.h"
 
 namespace plogdb {
@@ -32,11 +33,6 @@ enum class SpaceClass : uint8_t { kOrdinary = 0, kSmall = 1, kDeletions = 2, kMe
 inline constexpr uint32_t kReservedExtents = 4;       // free extents that ordinary writes must leave
 inline constexpr uint32_t kReservedForDeletions = 2;  // free extents that small values must leave
 inline constexpr uint32_t kReservedForMerge = 1;      // free extents that deletions must leave
-
-// The disk space that each record needs in addition to its own bytes: entries in a directory and a summary, and a share
-// of block headers.
-inline constexpr uint64_t kRecordOverheadBytes = 64;
-constexpr uint64_t Footprint(uint64_t records, uint64_t bytes) { return bytes + records * kRecordOverheadBytes; }
 
 // The space that a batch takes on a volume in the worst case.
 struct SpaceNeed {
@@ -73,15 +69,15 @@ struct Victim {
 // Records that became live or dead in one extent.
 struct LiveChange {
   uint32_t extent = 0;
-  uint32_t records = 0;
-  uint64_t bytes = 0;
+  RecordTally records;
 };
 
 // Thread-safe.
 class ExtentMap {
  public:
   // `tombstones`: the totals of the whole store, which has `volumes` volumes; null ignores tombstones. `grows`: the
-  // volume is a file whose space is allocated in steps (D25). `is_replica`: the volume keeps a margin (D12).
+  // volume is a file whose space is allocated in steps (D25). `is_replica`: the volume keeps a margin (D12), and has
+  // echoes (D27).
   explicit ExtentMap(const Geometry& geometry, const TombstoneTotal* tombstones = nullptr, size_t volumes = 1,
                      bool grows = false, bool is_replica = false);
 
@@ -106,12 +102,14 @@ class ExtentMap {
   void FreeIfDead(uint32_t extent);
 
   // A record becomes live when it is durable, and dead when its replacement is durable.
-  void AddLive(uint32_t block, uint64_t bytes) { AddLive(LiveChange{geometry_.extent_of(block), 1, bytes}); }
+  void AddLive(uint32_t block, const RecordTally& records) { AddLive(LiveChange{geometry_.extent_of(block), records}); }
   void AddLive(const LiveChange& change);
-  void ReleaseLive(uint32_t block, uint64_t bytes) {
-    (void)ReleaseLive(LiveChange{geometry_.extent_of(block), 1, bytes});
+  void ReleaseLive(uint32_t block, const RecordTally& records) {
+    (void)ReleaseLive(LiveChange{geometry_.extent_of(block), records});
   }
   bool ReleaseLive(const LiveChange& change);  // true when the extent became free
+  // All that the present generation of the extent has got so far.
+  void SetFill(uint32_t extent, const ExtentFill& fill);
 
   // An extent with a reader is not freed (D10).
   void PinForRead(uint32_t block);
@@ -182,13 +180,11 @@ class ExtentMap {
   // reused soon, or the file system has no space for the rest of the extent.
   bool SealWanted() const;
   // Counts records that became obsolete because a key was written again or deleted, not because merge copied them.
-  void NoteDead(uint64_t records, uint64_t bytes);
-  // Adjusts the bytes of superseded records per extent. A superseded record counts for the extent of the key's upper
+  void NoteDead(const RecordTally& records);
+  // Adjusts the superseded records per extent. A superseded record counts for the extent of the key's upper
   // record, because merge frees it by rewriting that upper record (D5).
-  void ChangeSuperseded(const std::unordered_map<uint32_t, int64_t>& changes);
-  void AddSuperseded(uint32_t block, uint64_t bytes);
-  // A batch was rejected after merge could not free enough space.
-  void NoteRejected();
+  void ChangeSuperseded(const std::unordered_map<uint32_t, RecordTally>& changes);
+  void AddSuperseded(uint32_t block, const RecordTally& record);
 
   uint32_t LiveRecords(uint32_t extent) const;
   uint64_t LiveRecords() const;
@@ -217,12 +213,13 @@ class ExtentMap {
     ExtentState state = ExtentState::kFree;
     bool kept = false;      // contains evidence of a loss
     uint32_t stuck_at = 0;  // 1 + number of live records that merge could not move; 0 = never stuck
-    uint32_t live_records = 0;
     uint32_t reads = 0;
     bool scrubbed = false;  // scrub is one of the readers
-    uint64_t live_bytes = 0;
-    uint64_t superseded_bytes = 0;  // see ChangeSuperseded
-    uint64_t generation = 0;        // 0: never written, or unreadable
+    RecordTally live;
+    ExtentLayout layout;
+    ExtentUse use;            // follows from these two
+    RecordTally superseded;   // see ChangeSuperseded
+    uint64_t generation = 0;  // 0: never written, or unreadable
     bool unreadable = false;
     uint64_t watermark = 0;         // of its first run; all its records but merge's copies have higher LSNs (D13)
     uint32_t allocated_blocks = 0;  // from the start
@@ -259,7 +256,9 @@ class ExtentMap {
   bool HasTooManyTombstones() const;
   uint32_t OldestExtent() const;
   Renewal FindRenewal() const;
-  void NoteDeadLocked(uint64_t bytes);
+  void NoteChange(uint64_t bytes);
+  void Recount(Extent* extent);
+  uint64_t Footprint(const RecordTally& records) const;
   bool Fits(const SpaceNeed& need) const;
   SpaceNeed LowSpaceNeed() const;
   SpaceNeed ManyAheadNeed() const;
@@ -272,9 +271,9 @@ class ExtentMap {
   bool IsLowOnSpaceLocked() const;
   bool IsOutOfSpaceLocked() const;
   uint64_t DeadBytesLocked() const;
-  double Share(uint64_t records, uint64_t bytes) const;
-  double LiveShare(const Extent& extent) const { return Share(extent.live_records, extent.live_bytes); }
-  double Gain(const Extent& extent) const;
+  double LiveShare(const Extent& extent) const { return std::min(1.0, rule_.Share(extent.use.live_bytes)); }
+  // The share of an extent that is freed by copying its live records.
+  double Gain(const Extent& extent) const { return rule_.Share(extent.use.dead_bytes); }
   bool IsMovable(const Extent& extent) const;
   static bool IsRead(const Extent& extent) { return extent.reads > (extent.scrubbed ? 1u : 0u); }
   double SupersededShare(const Extent& extent) const;
@@ -285,9 +284,11 @@ class ExtentMap {
   bool EarlySealWanted() const;
   bool SealWantedLocked() const;
   bool CanReclaimLocked() const;
-  bool Futile() const { return futile_ > futile_limit_; }
+  // Tombstones can take two rounds over all extents: one that allows to drop them, and one that frees their space.
+  bool IsFutile() const { return attempts_ > 2 * extents_.size(); }
 
   const Geometry geometry_;
+  const SpaceRule rule_;
   const TombstoneTotal* const tombstones_;
   const size_t volumes_;
   const bool grows_;
@@ -308,15 +309,13 @@ class ExtentMap {
   uint32_t victim_ = kNoExtent;       // the extent that merge is emptying
   uint64_t victim_bytes_ = 0;         // footprint of its live records when merge began
   uint64_t generations_ = 0;
-  // Merge gives up when it only moves records without a benefit. `futile_` counts the extents that merge has worked on
-  // since a caller last got space, and merge stops when this count exceeds `futile_limit_`. Each rejected batch halves
-  // the limit, and enough newly dead records restore it.
-  uint64_t futile_ = 0;
-  uint64_t futile_limit_;
-  uint64_t died_bytes_ = 0;
+  // Merge picks extents by their dead bytes, and so comes to rest by itself. But it can fail to empty them, or to drop
+  // tombstones. `attempts_` counts the extents that it has worked on since callers last changed much (see IsFutile).
+  uint64_t attempts_ = 0;
+  uint64_t changed_bytes_ = 0;
   uint64_t freed_ = 0;
-  uint64_t live_bytes_ = 0;
-  uint64_t live_records_ = 0;
+  RecordTally live_;
+  uint64_t live_bytes_ = 0;  // the footprint of live_
   uint64_t free_blocks_ = 0;
   uint64_t next_directory_bytes_ = 0;
   SpaceNeed reserved_{.units = 0};

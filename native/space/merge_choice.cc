@@ -22,8 +22,9 @@ constexpr uint32_t kSpareShare = 16;
 
 constexpr uint32_t kFullLagExtents = 8;
 
-// Tombstones need memory. If they exceed both this many bytes on the disk and 1/8 of the live data, merge removes them
-// even if there is enough space.
+// Tombstones need memory. If they exceed both this many bytes and 1/8 of the live data, merge removes them even if
+// there is enough space. Each counts with its record, and with the most that the index adds to a key (D15).
+constexpr uint64_t kIndexBytesPerKey = 64;
 constexpr uint64_t kMostTombstoneBytes = uint64_t{16} << 20;
 constexpr uint64_t kMostTombstoneShare = 8;
 // An extent is sealed early only after 1/64 of it was used, so that seals stay rare.
@@ -35,33 +36,23 @@ constexpr uint64_t kSweepsPerRound = 16;
 
 }  // namespace
 
-double ExtentMap::Share(uint64_t records, uint64_t bytes) const {
-  return std::min(1.0, static_cast<double>(Footprint(records, bytes)) / static_cast<double>(geometry_.extent_bytes));
-}
-
-// Share of an extent that is freed by copying its live records. Every extent has an unused tail of about one record's
-// length, which does not count as gain.
-double ExtentMap::Gain(const Extent& extent) const {
-  const uint64_t tail = extent.live_records == 0 ? 0 : extent.live_bytes / extent.live_records;
-  return 1 - Share(extent.live_records, extent.live_bytes + tail);
-}
-
 bool ExtentMap::IsMovable(const Extent& extent) const {
-  if (extent.state != ExtentState::kSealed || extent.kept || extent.live_records == 0) return false;
-  return extent.stuck_at == 0 || extent.live_records + 1 < extent.stuck_at;
+  if (extent.state != ExtentState::kSealed || extent.kept || extent.live.count == 0) return false;
+  return extent.stuck_at == 0 || extent.live.count + 1 < extent.stuck_at;
 }
 
 // Hashes spread the tombstones evenly over the volumes.
 uint64_t ExtentMap::TombstoneBytes() const {
   if (tombstones_ == nullptr) return 0;
-  return Footprint(tombstones_->records.load(std::memory_order_relaxed),
-                   tombstones_->bytes.load(std::memory_order_relaxed)) /
-         volumes_;
+  const uint64_t count = tombstones_->records.load(std::memory_order_relaxed) / volumes_;
+  const uint64_t bytes = tombstones_->bytes.load(std::memory_order_relaxed) / volumes_;
+  const uint64_t head_bytes = std::min(bytes, count * sizeof(RecordHead));
+  return Footprint({.count = count, .head_bytes = head_bytes, .key_bytes = bytes - head_bytes});
 }
 
 bool ExtentMap::HasTombstoneForEach(uint64_t records) const {
   const uint64_t tombstones = tombstones_->records.load(std::memory_order_relaxed) / volumes_;
-  return tombstones > 0 && tombstones * records >= live_records_;
+  return tombstones > 0 && tombstones * records >= live_.count;
 }
 
 bool ExtentMap::AreTombstonesUrgent() const {
@@ -82,7 +73,10 @@ bool ExtentMap::HoldsNeededMemory() const {
 bool ExtentMap::HasTooManyTombstones() const {
   if (AreTombstonesUrgent()) return true;
   const uint64_t most = std::min(kMostTombstoneBytes, geometry_.volume_bytes / 16);
-  return TombstoneBytes() > std::max(most, Footprint(live_records_, live_bytes_) / kMostTombstoneShare);
+  if (tombstones_ == nullptr) return false;
+  const uint64_t bytes = tombstones_->bytes.load(std::memory_order_relaxed) +
+                         tombstones_->records.load(std::memory_order_relaxed) * kIndexBytesPerKey;
+  return bytes / volumes_ > std::max(most, live_bytes_ / kMostTombstoneShare);
 }
 
 // Returns the extent with the oldest generation, apart from the open and the next one. Returns kNoExtent if an extent
@@ -117,49 +111,46 @@ ExtentMap::Renewal ExtentMap::FindRenewal() const {
     if (oldest == kNoExtent || it.generation < extents_[oldest].generation) oldest = extent;
   }
   if (oldest == kNoExtent || !IsMovable(extents_[oldest])) return {};
-  const double gain = static_cast<double>(tombstones) / static_cast<double>(geometry_.extent_bytes) / used;
+  const double gain = rule_.Share(tombstones) / used;
   return gain > kMinGain ? Renewal{oldest, gain} : Renewal{};
 }
 
-void ExtentMap::NoteDead(uint64_t records, uint64_t bytes) {
+void ExtentMap::NoteDead(const RecordTally& records) {
   const std::lock_guard<std::mutex> lock(mutex_);
-  NoteDeadLocked(Footprint(records, bytes));
+  NoteChange(Footprint(records));
 }
 
-void ExtentMap::ChangeSuperseded(const std::unordered_map<uint32_t, int64_t>& changes) {
+void ExtentMap::ChangeSuperseded(const std::unordered_map<uint32_t, RecordTally>& changes) {
   const std::lock_guard<std::mutex> lock(mutex_);
-  for (const auto& [extent, bytes] : changes) {
-    PLOGDB_ASSERT(static_cast<int64_t>(extents_[extent].superseded_bytes) + bytes >= 0, "D5");
-    extents_[extent].superseded_bytes += static_cast<uint64_t>(bytes);
-    if (bytes > 0) NoteDeadLocked(static_cast<uint64_t>(bytes));
+  for (const auto& [extent, change] : changes) {
+    RecordTally& superseded = extents_[extent].superseded;
+    const uint64_t before = Footprint(superseded);
+    superseded += change;
+    PLOGDB_ASSERT(superseded.count <= INT64_MAX && superseded.bytes() <= INT64_MAX, "D5: no sum is negative");
+    NoteChange(std::max(before, Footprint(superseded)) - before);
   }
 }
 
-void ExtentMap::AddSuperseded(uint32_t block, uint64_t bytes) {
+void ExtentMap::AddSuperseded(uint32_t block, const RecordTally& record) {
   const std::lock_guard<std::mutex> lock(mutex_);
-  extents_[geometry_.extent_of(block)].superseded_bytes += bytes;
-  NoteDeadLocked(bytes);
+  extents_[geometry_.extent_of(block)].superseded += record;
+  NoteChange(Footprint(record));
 }
 
-void ExtentMap::NoteDeadLocked(uint64_t bytes) {
-  died_bytes_ += bytes;
-  if (died_bytes_ < geometry_.extent_bytes / 4) return;
-  died_bytes_ = 0;
-  futile_ = 0;
-  futile_limit_ = 2 * extents_.size();
-}
-
-void ExtentMap::NoteRejected() {
-  const std::lock_guard<std::mutex> lock(mutex_);
-  futile_limit_ /= 2;
+// Callers write so many bytes, or have made them obsolete.
+void ExtentMap::NoteChange(uint64_t bytes) {
+  changed_bytes_ += bytes;
+  if (changed_bytes_ < geometry_.extent_bytes / 4) return;
+  changed_bytes_ = 0;
+  attempts_ = 0;
 }
 
 bool ExtentMap::CanReclaimLocked() const {
-  if (writable_ == 0 || Futile()) return false;
+  if (writable_ == 0 || IsFutile()) return false;
   if (FindRenewal().extent != kNoExtent) return true;
   // A dead extent with a reader will be free soon.
   return victim_ != kNoExtent || SealWantedLocked() || std::ranges::any_of(Active(), [this](const Extent& it) {
-           const bool read = it.state == ExtentState::kSealed && it.live_records == 0 && !it.kept;
+           const bool read = it.state == ExtentState::kSealed && it.live.count == 0 && !it.kept;
            const bool supersedes = FreeLocked() > kMinFreeForSuperseded && it.state == ExtentState::kSealed &&
                                    SupersededShare(it) > kMinSuperseded;
            return read || supersedes || (IsMovable(it) && Gain(it) > kMinGain);
@@ -183,8 +174,7 @@ bool ExtentMap::EarlySealWanted() const {
 // True if the reserve is running out, and only obsolete records in the open extent can restore it.
 bool ExtentMap::HoldsReserve(const Extent& open) const {
   if (ReserveBytes() == 0 || victim_ != kNoExtent || HeadroomLocked() > margin_bytes_ + margin_bytes_ / 4) return false;
-  const double unwritten = static_cast<double>(free_blocks_) / geometry_.extent_blocks();
-  if (Gain(open) - unwritten <= 2 * kMinGain) return false;
+  if (Gain(open) <= 2 * kMinGain) return false;
   return std::ranges::none_of(Active(), [this](const Extent& it) { return IsMovable(it) && Gain(it) > kMinGain; });
 }
 
@@ -199,16 +189,16 @@ bool ExtentMap::SealWantedLocked() const {
 
 bool ExtentMap::SealWanted() const {
   const std::lock_guard<std::mutex> lock(mutex_);
-  return !Futile() && free_ > incomplete_ && (SealWantedLocked() || EarlySealWanted());
+  return !IsFutile() && free_ > incomplete_ && (SealWantedLocked() || EarlySealWanted());
 }
 
 // Returns the number of bytes that merge could free.
 uint64_t ExtentMap::DeadBytesLocked() const {
   uint64_t dead = FindRenewal().extent == kNoExtent ? 0 : TombstoneBytes();
   for (const Extent& extent : Active()) {
-    if (!extent.kept) dead += extent.superseded_bytes;
+    if (!extent.kept) dead += Footprint(extent.superseded);
     if (extent.state != ExtentState::kSealed || extent.kept) continue;
-    dead += static_cast<uint64_t>(Gain(extent) * static_cast<double>(geometry_.extent_bytes));
+    dead += extent.use.dead_bytes;
   }
   return dead;
 }
@@ -236,14 +226,14 @@ double ExtentMap::Lag() const {
 // extent.
 double ExtentMap::SupersededShare(const Extent& extent) const {
   if (extent.kept || extent.stuck_at != 0) return 0;
-  return static_cast<double>(extent.superseded_bytes) / static_cast<double>(geometry_.extent_bytes);
+  return rule_.Share(Footprint(extent.superseded));
 }
 
 // The cost-benefit rule of log-structured file systems (Rosenblum and Ousterhout, 1992): gain times age, divided by the
 // cost of reading the extent and writing its live records. Age is the number of extents opened since.
 Victim ExtentMap::PickVictim() {
   const std::lock_guard<std::mutex> lock(mutex_);
-  if (writable_ == 0 || Futile()) return {};
+  if (writable_ == 0 || IsFutile()) return {};
   uint64_t newest = 1;
   for (const Extent& extent : Active()) newest = std::max(newest, extent.generation);
   Victim best;
@@ -299,7 +289,7 @@ Victim ExtentMap::PickFailing(uint32_t extent) {
 
 bool ExtentMap::IsEvacuated(uint32_t extent) const {
   const std::lock_guard<std::mutex> lock(mutex_);
-  return extents_[extent].live_records == 0 || extents_[extent].stuck_at != 0;
+  return extents_[extent].live.count == 0 || extents_[extent].stuck_at != 0;
 }
 
 // True if the space level stays below `hard` even when the open extent is full.
@@ -325,7 +315,7 @@ bool ExtentMap::GiveUpOpenExtent() {
 Victim ExtentMap::BeginVictim(uint32_t extent) {
   ++extents_[extent].reads;
   victim_ = extent;
-  victim_bytes_ = Footprint(extents_[extent].live_records, extents_[extent].live_bytes);
+  victim_bytes_ = extents_[extent].use.live_bytes;
   return {extent, LiveShare(extents_[extent])};
 }
 
@@ -346,7 +336,7 @@ uint64_t ExtentMap::DueCopyBytes() const {
   const uint64_t spare = geometry_.data_blocks() / kSpareShare;
   if (victim_ == kNoExtent || free_blocks_ <= spare || !CanMergeWait()) return UINT64_MAX;
   const uint64_t may_remain = victim_bytes_ * (free_blocks_ - spare) / (geometry_.data_blocks() - spare);
-  const uint64_t live = Footprint(extents_[victim_].live_records, extents_[victim_].live_bytes);
+  const uint64_t live = extents_[victim_].use.live_bytes;
   return live - std::min(live, may_remain);
 }
 
@@ -356,8 +346,8 @@ void ExtentMap::EndVictim(uint32_t extent, bool stuck) {
   PLOGDB_ASSERT(it.reads > 0 && victim_ == extent, "D10");
   --it.reads;
   victim_ = kNoExtent;
-  ++futile_;
-  if (stuck) it.stuck_at = it.live_records + 1;
+  ++attempts_;
+  if (stuck) it.stuck_at = static_cast<uint32_t>(it.live.count) + 1;
   MaybeFree(&it);
 }
 

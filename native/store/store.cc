@@ -137,9 +137,6 @@ void StoreImpl::ServeStalled() {
       if (keeps && !can_fit) ServeOvertaking();
       if (keeps || can_fit) return AwaitSpace();
       code = StatusCode::kDiskFull;
-      for (size_t i = 0; i < volumes_.size(); ++i) {
-        if (first.split.need[i].units > 0) volumes_[i]->extents->NoteRejected();
-      }
     }
     EndStalled(code);
   }

@@ -158,7 +158,7 @@ class Applier {
     bool freed = false;
     for (const LiveChange& change : released_) freed |= volume_.extents->ReleaseLive(change);
     if (!superseded_.empty()) volume_.extents->ChangeSuperseded(superseded_);
-    if (died_records_ > 0) volume_.extents->NoteDead(died_records_, died_bytes_);
+    if (died_.count > 0) volume_.extents->NoteDead(died_);
     return freed;
   }
 
@@ -170,7 +170,7 @@ class Applier {
     SupersededChange change;
     const bool moved = index_->Relocate(key, op.hash, op.lsn, op.from, op.place, &head_bytes, &change);
     NoteSuperseded(change);
-    Release(moved ? op.from : op.place, RecordBytes(head_bytes, key.size(), op.value.size()));
+    Release(moved ? op.from : op.place, TallyOf(head_bytes, key.size(), op.value.size()));
   }
 
   void ApplyOp(const BatchUnit& unit, UnitOp* op) {
@@ -191,39 +191,35 @@ class Applier {
   void NoteDead(const DeadRecords& dead) {
     NoteSuperseded(dead.superseded);
     for (uint32_t i = 0; i < dead.count; ++i) {
-      Release(dead.record[i].place, dead.record[i].bytes);
-      ++died_records_;
-      died_bytes_ += dead.record[i].bytes;
+      Release(dead.record[i].place, dead.record[i].tally);
+      died_ += dead.record[i].tally;
     }
   }
 
-  void Release(RecordPlace place, uint64_t bytes) {
+  void Release(RecordPlace place, const RecordTally& record) {
     const uint32_t extent = volume_.geometry.extent_of(place.block);
     for (LiveChange& change : released_) {
       if (change.extent != extent) continue;
-      ++change.records;
-      change.bytes += bytes;
+      change.records += record;
       return;
     }
-    released_.push_back({extent, 1, bytes});
+    released_.push_back({extent, record});
   }
 
   void NoteSuperseded(const SupersededChange& change) {
-    const auto add = [this](const Superseded& superseded, int64_t sign) {
-      if (superseded.bytes == 0) return;
-      superseded_[volume_.geometry.extent_of(superseded.upper.block)] += sign * static_cast<int64_t>(superseded.bytes);
+    const auto of = [this](const Superseded& superseded) -> RecordTally& {
+      return superseded_[volume_.geometry.extent_of(superseded.upper.block)];
     };
-    add(change.before, -1);
-    add(change.after, 1);
+    if (change.before.exists()) of(change.before) -= change.before.tally;
+    if (change.after.exists()) of(change.after) += change.after.tally;
   }
 
   KeyIndex* const index_;
   const VolumeParts& volume_;
   SummaryWriter* const summaries_;
   std::vector<LiveChange> released_;
-  std::unordered_map<uint32_t, int64_t> superseded_;  // bytes by extent
-  uint64_t died_records_ = 0;                         // made obsolete by newer records, not by merge's copies
-  uint64_t died_bytes_ = 0;
+  std::unordered_map<uint32_t, RecordTally> superseded_;  // differences by extent
+  RecordTally died_;                                      // made obsolete by newer records, not by merge's copies
 };
 
 // Loads the index entries of the operations after `at` into the processor's caches, which are much smaller than a large
@@ -315,13 +311,11 @@ bool Run::Apply(KeyIndex* index, const VolumeParts& volume, SummaryWriter* summa
   LiveChange added;
   for (const BatchUnit& unit : units) {
     for (const UnitOp& op : unit.ops) {
-      if (!op.written) continue;
-      ++added.records;
-      added.bytes += RecordBytes(op.head_bytes, op.key_bytes, op.value.size());
+      if (op.written) added.records += TallyOf(op.head_bytes, op.key_bytes, op.value.size());
     }
   }
   // Count the records as live before the index shows them, because a reader must find their extent in use.
-  if (added.records > 0) {
+  if (added.records.count > 0) {
     added.extent = volume.geometry.extent_of(found.reference.block);
     volume.extents->AddLive(added);
   }

@@ -17,10 +17,17 @@ void SummaryWriter::AddRun(const FoundRun& run, uint64_t generation) {
   }
   open_->AddRun(run);  // unusable if runs of this generation are missing
   if (run.kind != RunKind::kSeal) return;
+  ReportFill(false);
   // Space was reserved (D12), except when an earlier process found damage in the extent and had no summary for it.
   const bool fits = run.reference.end() + open_->blocks() <= volume_.geometry.end_block(open_->extent());
   if (fits) sealed_.push_back(std::move(open_));
   open_.reset();
+}
+
+void SummaryWriter::ReportFill(bool after_copy_run) {
+  if (open_ == nullptr) return;
+  if (after_copy_run) open_->CountCopyRun();
+  volume_.extents->SetFill(open_->extent(), open_->fill());
 }
 
 Status SummaryWriter::Step(uint64_t* bytes) {

@@ -27,6 +27,8 @@ class SummaryWriter {
   // Adds a durable run. Its records must follow.
   void AddRun(const FoundRun& run, uint64_t generation);
   void AddRecord(const Record& record) { open_->AddRecord(record); }
+  // Passes what the open extent holds to the extent map. `after_copy_run`: its last run has only copies of merge.
+  void ReportFill(bool after_copy_run);
 
   // Returns the blocks that must stay free at the end of the open extent, with `more_bytes` of further entries (D12).
   uint32_t blocks(uint64_t more_bytes = 0) const {

@@ -363,6 +363,7 @@ void VolumeWriter::FinishRun() {
     AdvanceFileMark(*run);
   }
   const bool freed = run->Apply(shared_->index, volume_, &summaries_);
+  summaries_.ReportFill(run->records > 0 && run->records == run->copied_records);
   // Units of a run that was composed ahead are still reserved, so their blocks are not subtracted here.
   volume_.extents->SetFreeBlocks(run->free_blocks_after - std::min(run->free_blocks_after, summaries_.blocks()),
                                  run->directory_bytes_after);

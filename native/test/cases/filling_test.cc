@@ -118,7 +118,7 @@ void UseExtents(ExtentMap* map, const Geometry& geometry, uint32_t free, uint64_
     map->Open(extent);
     if (used + free == geometry.extents()) return;
     map->AddLive(geometry.first_data_block(extent),
-                 used == 1 ? live_bytes : geometry.extent_bytes * live_percent / 100);
+                 TallyOf(0, 0, used == 1 ? live_bytes : geometry.extent_bytes * live_percent / 100));
     map->Seal(extent);
   }
 }

@@ -235,6 +235,7 @@ CASE("growth: a power loss at any call of an enlargement leaves one of both size
 }
 
 CASE("growth: a store grows twice, is used to its new end, and keeps its size when a smaller one is given (D26)") {
+  constexpr size_t kBytes = 199'000;  // five such values fill an extent
   GrowingFixture fixture(8 * kMiB, 1000 * kMiB);
   fixture.options.volumes[0].grows = true;
   REQUIRE(fixture.Open().ok());
@@ -242,13 +243,13 @@ CASE("growth: a store grows twice, is used to its new end, and keeps its size wh
   for (const uint64_t size : {8, 21, 40}) {
     fixture.options.volumes[0].bytes = size * kMiB;
     REQUIRE(fixture.Open().ok());
-    known.merge(WriteKeys(&fixture, known.size() + 1, 1'000, 200'000, 10'000));
+    known.merge(WriteKeys(&fixture, known.size() + 1, 1'000, kBytes, 10'000));
     CHECK(fixture.ended[fixture.last_token] == StatusCode::kDiskFull);
-    CHECK(known.size() * 200'000 > (size - 7) * kMiB);
+    CHECK(known.size() * kBytes > (size - 7) * kMiB);
   }
   fixture.options.volumes[0].bytes = 8 * kMiB;
   REQUIRE(fixture.Open().ok());
-  CHECK(fixture.report.volumes[0].bytes == 40 * kMiB && HasAll(&fixture, known, 200'000));
+  CHECK(fixture.report.volumes[0].bytes == 40 * kMiB && HasAll(&fixture, known, kBytes));
 }
 
 CASE("growth: a full file system is no obstacle while extents are free (D25)") {

@@ -233,7 +233,7 @@ class Twin : public LoadObserver {
 
   static void Add(const DeadRecords& dead, Died* to) {
     to->records += dead.count;
-    for (uint32_t i = 0; i < dead.count; ++i) to->bytes += dead.record[i].bytes;
+    for (uint32_t i = 0; i < dead.count; ++i) to->bytes += dead.record[i].tally.bytes();
   }
 
   void Apply(const Record& record, KeyEntry* entry) {
@@ -249,7 +249,7 @@ class Twin : public LoadObserver {
     }
     CHECK(index.Apply(record, entry->hash, random.Chance(80), &dead) == lives);
     CHECK(dead.count == expected.count);
-    for (uint32_t i = 0; i < dead.count; ++i) CHECK(dead.record[i].bytes == expected.record[i].bytes);
+    for (uint32_t i = 0; i < dead.count; ++i) CHECK(dead.record[i].tally == expected.record[i].tally);
     if (entry->empty()) model_.erase(std::string(entry->key));
   }
 

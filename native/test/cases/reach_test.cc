@@ -65,7 +65,7 @@ CASE("reach: merge keeps the used part of a large device in proportion to the li
     for (uint32_t used = 1; used <= 80; ++used) {
       const uint32_t extent = map.ChooseNext();
       map.Open(extent);
-      map.AddLive(LiveChange{extent, 1000, geometry.extent_bytes / share});
+      map.AddLive(LiveChange{extent, TallyOf(0, 0, geometry.extent_bytes / share)});
       CHECK((map.Deficit() > 0) == (share == 10 && used > 64));
       map.Seal(extent);
     }

@@ -184,14 +184,15 @@ LargeWrites WriteLargeValues(uint64_t value_bytes, bool has_small) {
   CHECK(fixture.Open().ok());
   const std::string value(value_bytes, 'v');
   const uint64_t began_ns = disk.model().now_ns();
+  const auto large_keys = [&] { return fixture.Stats().keys - fixture.Load("small").slots; };
   LargeWrites result;
   uint64_t done = 0;
   for (uint64_t sent = 0; done * value_bytes < (has_small ? 32u : 192u) << 20;) {
     for (; sent < done + kCallers; ++sent) fixture.Submit({{OpKind::kPut, std::to_string(sent), 0, 0, 1, value}});
     if (has_small) fixture.Submit({{OpKind::kPut, "small", 0, 0, 1, "v"}});
-    const uint64_t before = fixture.Stats().live_bytes;
+    const uint64_t before = large_keys();
     fixture.store->Step(nullptr);
-    const uint64_t values = (fixture.Stats().live_bytes - before) / value_bytes;
+    const uint64_t values = large_keys() - before;
     result.most_in_run = std::max(result.most_in_run, values);
     done += values;
   }

@@ -192,11 +192,11 @@ CASE("extents: used, read and kept ones are never freed, and reserved space is s
   const uint32_t extent = map.ChooseNext();
   map.Open(extent);
   const uint32_t block = geometry.first_data_block(extent);
-  map.AddLive(block, 100);
+  map.AddLive(block, TallyOf(0, 0, 100));
   map.Seal(extent);
   CHECK(StatsOf(map).extents_freed == 0);
   map.PinForRead(block);
-  map.ReleaseLive(block, 100);
+  map.ReleaseLive(block, TallyOf(0, 0, 100));
   CHECK(StatsOf(map).extents_freed == 0);
   map.UnpinForRead(block);
   CHECK(StatsOf(map).extents_freed == 1);

@@ -34,7 +34,7 @@ bool CaughtByUsedNames(uint64_t number, uint64_t seed) {
 bool CaughtByFlips(uint64_t number, uint64_t seed) {
   const ExtentSize small(kSmallExtent);
   const Mutant mutant = std::exchange(g_mutant, Mutant::kNone);
-  const Subject subject = MakeSubject(1, seed);
+  const Subject subject = WithoutSummaries(MakeSubject(1, seed));
   g_mutant = mutant;
   const uint64_t byte = kBlockBytes + number * 3'911 % (kUsedBytes - kBlockBytes);
   LossCounts verdict;
@@ -82,10 +82,10 @@ bool CaughtByPins(uint64_t, uint64_t) {
   const uint32_t extent = map.ChooseNext();
   map.Open(extent);
   const uint32_t block = geometry.first_data_block(extent);
-  map.AddLive(block, 100);
+  map.AddLive(block, TallyOf(0, 0, 100));
   map.PinForRead(block);
   map.Seal(extent);
-  map.ReleaseLive(block, 100);
+  map.ReleaseLive(block, TallyOf(0, 0, 100));
   return StatsOf(map).extents_freed != 0;
 }
 

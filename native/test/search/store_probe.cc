@@ -9,9 +9,8 @@ namespace plogdb {
 namespace {
 
 struct Recount {
-  uint32_t records = 0;
-  uint64_t bytes = 0;
-  uint64_t superseded_bytes = 0;
+  RecordTally live;
+  RecordTally superseded;
 };
 
 std::string Differs(size_t volume, size_t extent, const std::string& what) {
@@ -37,10 +36,8 @@ std::string StoreProbe::Check(const Store& store) {
   const auto& impl = static_cast<const StoreImpl&>(store);
   std::vector<std::vector<Recount>> counts;
   for (const auto& volume : impl.volumes_) counts.emplace_back(volume->geometry.extents());
-  const auto add = [&](size_t volume, RecordPlace place, uint64_t bytes) {
-    Recount& count = counts[volume][impl.volumes_[volume]->geometry.extent_of(place.block)];
-    ++count.records;
-    count.bytes += bytes;
+  const auto add = [&](size_t volume, RecordPlace place, const RecordTally& record) {
+    counts[volume][impl.volumes_[volume]->geometry.extent_of(place.block)].live += record;
   };
   uint64_t tombstones = 0;
   impl.index_.ForEach([&](const KeyEntry& entry) {
@@ -48,15 +45,13 @@ std::string StoreProbe::Check(const Store& store) {
     const uint32_t volume = VolumeOfKey(entry.hash, counts.size());
     for (uint32_t i = 0; i < entry.slots; ++i) {
       const Slot& slot = entry.slot[i];
-      add(volume, slot.place, RecordBytes(slot.head_bytes, entry.key.size(), slot.value_bytes));
+      add(volume, slot.place, TallyOf(slot.head_bytes, entry.key.size(), slot.value_bytes));
     }
     const Superseded superseded = entry.superseded();
-    if (superseded.bytes > 0) {
-      counts[volume][impl.volumes_[volume]->geometry.extent_of(superseded.upper.block)].superseded_bytes +=
-          superseded.bytes;
+    if (superseded.exists()) {
+      counts[volume][impl.volumes_[volume]->geometry.extent_of(superseded.upper.block)].superseded += superseded.tally;
     }
-    if (entry.tombstone)
-      add(volume, entry.tombstone_place, RecordBytes(entry.tombstone_head_bytes, entry.key.size(), 0));
+    if (entry.tombstone) add(volume, entry.tombstone_place, TallyOf(entry.tombstone_head_bytes, entry.key.size(), 0));
   });
   if (impl.index_.tombstones().records != tombstones) return "the number of tombstones is wrong";
   for (size_t volume = 0; volume < counts.size(); ++volume) {
@@ -67,13 +62,13 @@ std::string StoreProbe::Check(const Store& store) {
       const Recount& count = counts[volume][extent];
       const bool unused = account.state == ExtentState::kFree || account.state == ExtentState::kNext;
       if (unused) ++free;
-      if (unused && count.records > 0) return Differs(volume, extent, "free, but has current records");
-      if (account.live_records != count.records || account.live_bytes != count.bytes) {
+      if (unused && count.live.count > 0) return Differs(volume, extent, "free, but has current records");
+      if (account.live != count.live) {
         return Differs(volume, extent,
-                       "accounts of " + std::to_string(account.live_records) + " records, counted " +
-                           std::to_string(count.records));
+                       "accounts of " + std::to_string(account.live.count) + " records, counted " +
+                           std::to_string(count.live.count));
       }
-      if (account.superseded_bytes != count.superseded_bytes) {
+      if (account.superseded != count.superseded) {
         return Differs(volume, extent, "another account of superseded bytes");
       }
     }
