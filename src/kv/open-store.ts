@@ -72,7 +72,7 @@ export async function openStore(options: StoreOptions): Promise<KvStore> {
     });
   });
   if (native[MEDIUM] === undefined && native[QUIET] !== true)
-    emitWarnings(placeWarningsOf(store.facts, native.volumes));
+    emitWarnings(placeWarningsOf(store.facts, native.volumes, native));
   const bounds = boundsOf(store.facts, native.maxValueBytes ?? DEFAULT_MAX_VALUE_BYTES, given);
   turn = new CallBatch(store, { atomicBytes: bounds.maxBatchBytes, maxPendingBytes: pendingBytes });
   const present = new PresentView(new Writer(store, turn, bounds, (writer) => sweepPeriodically(new WeakRef(writer))));

@@ -3,13 +3,28 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { type KvStore, openStore } from "../../src/api/storage.ts";
+import { watchMarks } from "../../src/storage/native/mark-watch.ts";
+import { hasProgram, PREVIOUS, unpackProgram } from "../compatibility/recorded.ts";
 import { until } from "../support/processes.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.ts";
 import { loopDevicesWork } from "./loop-device.ts";
 
 const has = (program: string): boolean => spawnSync(program, ["-V"]).error === undefined;
+
+/** Opens the store in `data` with the previous release and writes to it. `beforeEnd`: a command that runs meanwhile. */
+function runPrevious(home: string, beforeEnd = "true"): void {
+  const program = `
+    const { openStore } = await import(${JSON.stringify(pathToFileURL(join(unpackProgram(), "../../api/storage.js")))});
+    const store = await openStore({ path: "data", size: "8MiB", digestOffset: 0, acceptLoss: true });
+    await store.put("key", "value");
+    (await import("node:child_process")).execSync(${JSON.stringify(beforeEnd)});
+    await store.close();
+    process.exitCode = store.facts.timesCopied;`;
+  execFileSync(process.execPath, ["--input-type=module", "-e", program], { cwd: home });
+}
 
 function placeAt(home: string, folders: readonly string[] = ["data"]) {
   const path = folders.map((folder) => join(home, folder));
@@ -146,7 +161,7 @@ describe.for(["ext4", "xfs", "btrfs"])("the store of a node on %s", { tags: "slo
     };
     shell(`truncate -s 320M image; mkfs.${type} -q image`);
     onTestFinished(() => void spawnSync("umount", ["--lazy", join(home, "mounted")]));
-    return { shell, mount };
+    return { shell, mount, mounted: join(home, "mounted") };
   }
 
   it.skipIf(!works)("sees no copy after a power failure", async () => {
@@ -162,6 +177,73 @@ describe.for(["ext4", "xfs", "btrfs"])("the store of a node on %s", { tags: "slo
       shell("umount mounted");
       expect([image, await mount(image).run()]).toEqual([image, 0]);
     }
+  });
+
+  it.skipIf(!works || !hasProgram)(
+    `sees no copy after an upgrade from ${PREVIOUS}, and after the way back`,
+    async () => {
+      const { shell, mount, mounted } = disk();
+      const { run } = mount("image");
+      runPrevious(mounted);
+      runPrevious(mounted, "sync data/*.mark; cp --sparse=always ../image ../failed");
+      shell("cp --sparse=always image closed");
+      expect([await run(), await run()]).toEqual([0, 0]);
+      runPrevious(mounted);
+      expect(await run()).toBe(0);
+      for (const image of ["failed", "closed"]) {
+        shell("umount mounted");
+        const { run: upgraded } = mount(image);
+        expect([image, await upgraded(), await upgraded()]).toEqual([image, 0, 0]);
+      }
+    },
+  );
+
+  // btrfs gives the files on a new disk the inodes and generations that they had on the old one.
+  it.skipIf(!works).for(["this release", PREVIOUS])("notices a copy from %s on a new disk", async (by, { skip }) => {
+    skip(by === PREVIOUS && !hasProgram, "that program is not recorded for this architecture");
+    const { shell, mount, mounted } = disk();
+    const { run } = mount("image");
+    if (by === PREVIOUS) runPrevious(mounted);
+    else await run();
+    shell(`cp -a mounted/data copy; umount mounted; truncate -s 320M new; mkfs.${type} -q new`);
+    mount("new").shell("cp -a ../copy data");
+    expect([await run(), await run()]).toEqual([1, 1]);
+  });
+
+  it.skipIf(!works || type !== "btrfs")("notices a snapshot in the place of its subvolume", async () => {
+    const { run, shell } = disk().mount("image");
+    shell("btrfs subvolume create data");
+    await run();
+    shell("btrfs subvolume snapshot data snapshot");
+    expect(await run()).toBe(0);
+    shell("mv data broken; mv snapshot data");
+    expect([await run(), await run()]).toEqual([1, 1]);
+  });
+
+  it.skipIf(!works)("sees no copy in a volume that is mounted alone into ever new folders", async () => {
+    const { mount, mounted } = disk();
+    const { run, shell } = mount("image");
+    if (hasProgram)
+      runPrevious(mounted); // it leaves the identity of a mark
+    else await run();
+    shell("mv data/volume.plog alone");
+    for (let container = 0; container < 2; container++) {
+      shell("rm -r data; mkdir data; touch data/volume.plog; mount --bind alone data/volume.plog");
+      expect(await run().finally(() => shell("umount data/volume.plog"))).toBe(0);
+    }
+  });
+
+  it.skipIf(!works || type !== "ext4")("warns when the folder of its mark becomes read-only", async () => {
+    const { open, shell } = disk().mount("image");
+    const store = await open();
+    onTestFinished(() => store.close());
+    const warnings: string[] = [];
+    onTestFinished(watchMarks(store.facts.volumes, (text) => warnings.push(text)));
+    expect(warnings).toEqual([]);
+    shell("chattr +i data/volume.plog.mark");
+    await until("the running node warns", () => warnings.length > 0);
+    watchMarks(store.facts.volumes, (text) => warnings.push(text))();
+    expect(warnings).toEqual(Array(2).fill(expect.stringContaining("cannot write its mark")));
   });
 
   // A full btrfs makes each opening wait for its next commits.

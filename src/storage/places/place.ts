@@ -107,7 +107,7 @@ export function contentOf(file: string): Content {
 }
 
 export interface PlaceWarning {
-  readonly kind: "memory" | "not-mounted" | "copy-on-write" | "device";
+  readonly kind: "memory" | "not-mounted" | "copy-on-write" | "device" | "size";
   readonly text: string;
 }
 
@@ -145,12 +145,32 @@ function warningsAboutDevice(path: string, { durability, fresh }: StoreFacts, li
 }
 
 /** `listed`: the paths in the options. With durability "none", the data are not meant to last. */
-export function placeWarningsOf(facts: StoreFacts, listed: readonly string[]): PlaceWarning[] {
-  if (facts.durability === "none") return [];
-  return facts.volumes.flatMap((volume) => [
+export function placeWarningsOf(facts: StoreFacts, listed: readonly string[], size: WantedSize): PlaceWarning[] {
+  const aboutSize = warningsAboutSize(facts, size);
+  if (facts.durability === "none") return aboutSize;
+  const aboutVolumes = facts.volumes.flatMap((volume) => [
     ...warningsAbout(volume),
     ...warningsAboutDevice(volume.path, facts, listed).map((text) => ({ kind: "device", text }) as const),
   ]);
+  return [...aboutVolumes, ...aboutSize];
+}
+
+interface WantedSize {
+  readonly sizeBytes: number;
+  /** No size was given. */
+  readonly keepsSize?: boolean | undefined;
+}
+
+/** A store never shrinks (D26). */
+function warningsAboutSize({ volumes }: StoreFacts, { sizeBytes, keepsSize }: WantedSize): PlaceWarning[] {
+  const bytes = volumes.reduce((sum, volume) => sum + volume.bytes, 0);
+  if (keepsSize === true || bytes <= sizeBytes) return [];
+  const paths = volumes.map(({ path }) => path).join(", ");
+  const text =
+    `the size of ${Math.floor(sizeBytes / 2 ** 20)} MiB has no effect: the store in ${paths} keeps its ` +
+    `${Math.ceil(bytes / 2 ** 20)} MiB, and gives no disk space back. To make it smaller, see ` +
+    "docs/operate/space.md#change-the-size";
+  return [{ kind: "size", text }];
 }
 
 /** For programs, which may have no log. */
