@@ -36,19 +36,33 @@ interface Share {
   moves: boolean;
 }
 
+/** What the changes of a working copy have freed. A buffered change does not show the size of the element below it. */
+export interface Freed {
+  /** The changes of these keys move down to their leaves. */
+  readonly urgentKeys: Set<string>;
+  /** The most by which the value of any other key has shrunk. */
+  shrunkBytes: number;
+}
+
+/**
+ * How much space of old values the changes for one child may keep in use, in pages. A leaf with nothing else must be small
+ * enough to merge with its neighbour.
+ */
+const MOST_HIDDEN_PAGES = { leaf: 1 / 16, inner: 1 } as const;
+
 export class Balancer {
   readonly #pages: PageSource;
   readonly #limits: TreeLimits;
-  readonly #urgent: ReadonlySet<string> | null;
+  readonly #freed: Freed | null;
   readonly #garbage: Garbage[];
   readonly #balanced = new Set<TreeNode>();
   #misses = 0;
 
-  /** Changes of the `urgent` keys move down to their leaves. Replaced pages are added to `garbage`. */
-  constructor(pages: PageSource, limits: TreeLimits, urgent: ReadonlySet<string> | null, garbage: Garbage[]) {
+  /** Replaced pages are added to `garbage`. */
+  constructor(pages: PageSource, limits: TreeLimits, freed: Freed | null, garbage: Garbage[]) {
     this.#pages = pages;
     this.#limits = limits;
-    this.#urgent = urgent;
+    this.#freed = freed;
     this.#garbage = garbage;
   }
 
@@ -130,7 +144,7 @@ export class Balancer {
       const count = child.count + changes.delta(from, to);
       const isCut = typeof child.target !== "string" && !this.#balanced.has(child.target);
       // Removals are small, so they could stay in a buffer permanently while their elements fill the disk.
-      const moves = isCut || 2 * count <= child.count || this.#hasUrgent(changes, from, to);
+      const moves = isCut || 2 * count <= child.count || this.#freesSpace(node, child, from, to);
       if (moves) excess -= bytes;
       return { child, from, to, bytes, count, moves };
     });
@@ -143,10 +157,22 @@ export class Balancer {
     return shares;
   }
 
-  #hasUrgent(changes: Changes, from: number, to: number): boolean {
-    if (this.#urgent === null) return false;
-    for (let index = from; index < to; index++) if (this.#urgent.has(changes.keyAt(index))) return true;
-    return false;
+  /**
+   * Whether the changes for a child keep too much space of old values in use. While values shrink, the other buffered
+   * replacements are taken to have shrunk as much, as far as the child's pages can hold such elements.
+   */
+  #freesSpace({ changes, height }: TreeNode, child: Child, from: number, to: number): boolean {
+    if (this.#freed === null) return false;
+    const { urgentKeys, shrunkBytes } = this.#freed;
+    let replaced = 0;
+    for (let index = from; index < to; index++) {
+      if (urgentKeys.size > 0 && urgentKeys.has(changes.keyAt(index))) return true;
+      if (changes.deltaAt(index) === 0) replaced++;
+    }
+    const { pageBytes, maxChildren } = this.#limits;
+    const mostElementBytes = (pageBytes * maxChildren ** (height - 1)) / child.count;
+    const hiddenBytes = replaced * Math.min(shrunkBytes, mostElementBytes);
+    return hiddenBytes >= pageBytes * (height === 1 ? MOST_HIDDEN_PAGES.leaf : MOST_HIDDEN_PAGES.inner);
   }
 
   #rewrite(child: Child, height: number, changes: Changes): Child[] {

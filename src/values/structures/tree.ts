@@ -31,7 +31,7 @@ import {
   type TreeNode,
   treeNode,
 } from "./page.ts";
-import { Balancer } from "./tree-balance.ts";
+import { Balancer, type Freed } from "./tree-balance.ts";
 import { type Element, readRange } from "./tree-range.ts";
 import { type TreeLimits, unstored } from "./tree-split.ts";
 import { imageOfNode, nodeOfImage, type TreeImage } from "./tree-image.ts";
@@ -49,6 +49,8 @@ const MAX_KEY_BYTES = 65_536 + 64;
 const PAGE_OVERHEAD_BYTES = 160;
 /** The space of a larger element is freed by the change that removes it, and not when a buffer fills. */
 const LARGE_ELEMENT_BYTES = 8192;
+/** So is that of a value which shrinks to less than half, and by this much. */
+const LARGE_SHRINK_BYTES = 1024;
 /** Up to this many elements of a range are removed one by one, which usually writes no page. */
 const SHORT_RANGE = 64;
 /** A lookup or a change takes as long as reading this many elements in order. */
@@ -80,8 +82,7 @@ export class Tree {
   #unsorted: Map<string, Change> | null = null;
   /** Older changes, newest first. Each list is over twice as long as the one before it (Bentley and Saxe, 1980). */
   #sorted: Changes[] = [];
-  /** The keys whose large elements were removed or replaced. */
-  #urgent: Set<string> | null = null;
+  #freed: Freed | null = null;
   readonly #garbage: Garbage[] = [];
   #longestKey = 0;
   #longestElement = 0;
@@ -257,7 +258,7 @@ export class Tree {
     let root = this.#changedRoot();
     const garbage = this.#garbage.slice();
     if (root.height > 0 || root.changes.text.length > at.limits.rootBytes) {
-      root = new Balancer(this.#pages, at.limits, this.#urgent, garbage).root(root);
+      root = new Balancer(this.#pages, at.limits, this.#freed, garbage).root(root);
     }
     const pages: NewPage[] = [];
     return { root: encodeRoot(this.#meta, root, storeChildren(root, "", at, pages)), pages, garbage };
@@ -313,7 +314,7 @@ export class Tree {
     const own: Delta = value === undefined ? -1 : old === undefined ? 1 : 0;
     if (value === undefined) this.#changedBytes += key.length;
     else this.#measure(key, value);
-    if (old !== undefined && key.length + old.length > LARGE_ELEMENT_BYTES) (this.#urgent ??= new Set()).add(key);
+    if (old !== undefined) this.#noteFreed(key, old, value);
     this.#unsorted ??= new Map();
     const earlier = this.#unsorted.get(key);
     const delta = earlier === undefined ? own : combined(earlier.delta, own);
@@ -321,6 +322,15 @@ export class Tree {
     else this.#unsorted.set(key, { delta, value: value ?? "" });
     this.#size += own;
     this.#changes++;
+  }
+
+  #noteFreed(key: string, old: string, value: string | undefined): void {
+    const shrunkBytes = value !== undefined && 2 * value.length < old.length ? old.length - value.length : 0;
+    const isUrgent = key.length + old.length > LARGE_ELEMENT_BYTES || shrunkBytes >= LARGE_SHRINK_BYTES;
+    if (!isUrgent && shrunkBytes === 0) return;
+    this.#freed ??= { urgentKeys: new Set(), shrunkBytes: 0 };
+    if (isUrgent) this.#freed.urgentKeys.add(key);
+    else this.#freed.shrunkBytes = Math.max(this.#freed.shrunkBytes, shrunkBytes);
   }
 
   /** All changes above the root as sorted lists, newest first. */

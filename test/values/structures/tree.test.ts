@@ -135,6 +135,40 @@ describe("a tree", () => {
     expect([...stored.stored.values()].filter((page) => page.byteLength > 8192)).toEqual([]);
   });
 
+  const storedBytes = (stored: StoredTree): number =>
+    stored.stored.values().reduce((sum, page) => sum + page.byteLength, 0);
+
+  it.for([
+    { count: 1000, from: 4000, to: 100, atOnce: 250 },
+    { count: 1000, from: 4000, to: 1, atOnce: 1 },
+    { count: 2000, from: 900, to: 10, atOnce: 1 },
+    { count: 2000, from: 900, to: 10, atOnce: 100 },
+    { count: 4000, from: 200, to: 0, atOnce: 7 },
+  ])("frees the space of $count values that shrink from $from to $to bytes, $atOnce at once", (shape) => {
+    const stored = filled(shape.count, scattered, "v".repeat(shape.from));
+    for (let first = 0; first < shape.count; first += shape.atOnce) {
+      const keys = Array.from({ length: Math.min(shape.atOnce, shape.count - first) }, (_, n) => scattered(first + n));
+      stored.run((tree) => {
+        tree.need(keys);
+        for (const key of keys) tree.set(key, "v".repeat(shape.to));
+      });
+    }
+    stored.checkPages();
+    const fresh = filled(shape.count, scattered, "v".repeat(shape.to));
+    expect(storedBytes(stored)).toBeLessThan(2 * storedBytes(fresh) + 32_768);
+  });
+
+  it("frees a few values that shrink among many small ones, and rewrites only their paths", () => {
+    const stored = filled(20_000, scattered);
+    const before = storedBytes(stored);
+    for (let n = 0; n < 100; n++) stored.run((tree) => tree.set(scattered(n), "v".repeat(3000)));
+    for (let n = 100; n < 3000; n++) stored.run((tree) => tree.set(scattered(n), "w".repeat(20)));
+    stored.pageBytesWritten = 0;
+    for (let n = 0; n < 100; n++) stored.run((tree) => tree.set(scattered(n), "v".repeat(n % 2 === 0 ? 20 : 1400)));
+    expect(storedBytes(stored)).toBeLessThan(1.15 * before + 50 * 1400);
+    expect(stored.pageBytesWritten).toBeLessThan(100 * 3 * 8192);
+  });
+
   it("frees pages as single elements are removed", () => {
     const stored = filled(1000, scattered, "v".repeat(2000));
     for (let n = 10; n < 1000; n++) stored.run((tree) => tree.delete(scattered(n)));
