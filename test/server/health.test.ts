@@ -56,11 +56,18 @@ it("reports a node as full while it refuses writes, although its engine still ho
 });
 
 it.each([
-  ["hard", 2000, "full"],
-  ["hard", 60_000, "hard"],
-  ["soft", 2000, "soft"],
-])("reports the level %s of an engine, %i ms after the last refusal, as %s", (level, tick, reported) => {
-  const figures = { context: { tick, space: { shortage: null, fullTick: 0 } }, store: { space: { level } } };
+  ["hard", 2000, 60, "full"],
+  ["hard", 60_000, 60, "hard"],
+  ["hard", 60_000, 112, "full"],
+  ["soft", 2000, 60, "soft"],
+  ["soft", 2000, 112, "full"],
+  ["soft", 60_000, 112, "soft"],
+])("reports the level %s, %i ms after a refusal and with %i of 128 MiB live, as %s", (level, tick, mib, reported) => {
+  const space = { level, usableBytes: 120 << 20, liveBytes: mib << 20, totalExtents: 64 };
+  const figures = {
+    context: { tick, space: { shortage: null, fullTick: 0 } },
+    store: { bytesTotal: 128 << 20, space },
+  };
   expect(spaceLevelOf(figures as Parameters<typeof spaceLevelOf>[0])).toBe(reported);
 });
 

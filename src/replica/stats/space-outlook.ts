@@ -12,18 +12,31 @@ interface Figures {
   readonly store: Pick<StoreStats, "space" | "bytesTotal">;
 }
 
-/** The engine stays at `hard` while merge can free anything at all, even if that is too little for a write. */
+/**
+ * The engine stays at `hard` while merge can free anything at all, even if that is too little for a write. So a store
+ * that has refused writes is full until that is past, or until its live data have left space again.
+ */
 export function spaceLevelOf({ context, store }: Figures): StoreStats["space"]["level"] {
-  const isStillFull = store.space.level === "hard" && context.tick < context.space.fullTick + STILL_FULL_TICKS;
-  return context.space.shortage === "own-disk" || isStillFull ? "full" : store.space.level;
+  const { level } = store.space;
+  const { shortage, fullTick } = context.space;
+  if (shortage === "own-disk") return "full";
+  const hasJustRefused = context.tick < fullTick + STILL_FULL_TICKS;
+  const staysFilled = fullTick > -Infinity && writableBytesOf(store) <= 0;
+  const isStillFull = level === "hard" ? hasJustRefused || staysFilled : hasJustRefused && staysFilled;
+  return isStillFull ? "full" : level;
+}
+
+/** How much the live data can grow until writes are refused. */
+function writableBytesOf({ bytesTotal, space }: Figures["store"]): number {
+  return space.usableBytes - space.liveBytes - bytesTotal * (KEPT.share + KEPT.extents / space.totalExtents);
 }
 
 /** Until writes are refused. The engine's estimate runs until all usable space is live. */
 export function secondsToFullOf(figures: Figures): number {
   if (spaceLevelOf(figures) === "full") return 0;
-  const { bytesTotal, space } = figures.store;
+  const { space } = figures.store;
   if (space.secondsToFull === Infinity) return Infinity;
-  const unusedBytes = space.usableBytes - space.liveBytes;
-  const keptBytes = bytesTotal * (KEPT.share + KEPT.extents / space.totalExtents);
-  return unusedBytes > keptBytes ? Math.round(space.secondsToFull * (1 - keptBytes / unusedBytes)) : 0;
+  const writableBytes = writableBytesOf(figures.store);
+  if (writableBytes <= 0) return 0;
+  return Math.round((space.secondsToFull * writableBytes) / (space.usableBytes - space.liveBytes));
 }
