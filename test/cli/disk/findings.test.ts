@@ -59,6 +59,46 @@ describe("the recorder", () => {
   });
 });
 
+describe("the p99 over time", () => {
+  it.for([
+    ["one slow operation in each interval of 70", (n: number) => n % 70 === 0, 700],
+    ["slow operations in a short rest", (n: number) => n > 700, 710],
+  ] as const)("reaches that of the whole with %s", ([, isSlow, count]) => {
+    const recorder = new Recorder("write", 1);
+    for (let n = 1; n <= count; n++) recorder.record("write", (n - 0.5) / 700, isSlow(n) ? 28e6 : 1e6);
+    const { latency, timeline } = recorder.finish(0);
+    expect(latency.write?.percentiles[99]).toBeGreaterThan(27e6);
+    expect(Math.max(...timeline.map(({ p99 }) => p99 ?? 0))).toBe(latency.write?.percentiles[99]);
+  });
+});
+
+describe("the verdict on a load of plogdb", () => {
+  const engine = (ms: number, job: Partial<Job>): Measurement => ({ ...measure(ms, job), tool: "engine" });
+  const verdict = (...measurements: Measurement[]): string => {
+    const disks = [{ path: "d", facts: { kind: "simulated", details: {} } as const, measurements }];
+    const run = { version: "", startedAt: "", command: "", machine: "", fio: null, bytes: 0, interrupted: false };
+    return findingsOf({ ...run, disks })
+      .map(({ level, text }) => `${level}: ${text}`)
+      .join("\n");
+  };
+
+  it("says what the disk carries with the values in the cache, and without", () => {
+    const text = verdict(engine(20, {}), engine(2, { callers: 64 }), engine(10, { readShare: 1 }));
+    expect(text).toMatch(/in the cache, this disk carries (49|50)\d(\.\d)? writes per second .*64 callers/);
+    expect(text).toMatch(/Without them, it carries (99|10\d)(\.\d)? reads per second/);
+  });
+
+  it("says what it has not measured", () => {
+    expect(verdict(engine(2, {}))).toMatch(/Without them.*not measured/);
+    expect(verdict(engine(2, { readShare: 0.5 }))).toMatch(/in the cache.*not measured[^]*50 % reads/);
+  });
+
+  it("warns of writes that are slow throughout, and names no limit that they exceed", () => {
+    expect(verdict(engine(630, { callers: 64 }))).toMatch(/^warning: .* is too much for this disk/);
+    expect(verdict(measure(630, { callers: 64 }))).toMatch(/good: .*the longest operation took 6\d\d ms/);
+  });
+});
+
 describe("the verdict on speed", () => {
   it("has no complaint about ordinary disks", () => {
     expect(complaints([measure(1), measure(1.1), measure(0.9)])).toEqual([]);

@@ -18,6 +18,14 @@ export function latencyOf(histogram: Histogram, percentiles: readonly number[] =
   };
 }
 
+/**
+ * The p99 of an interval. The histogram rounds the rank, so it would leave out the slowest of 70 operations. Then all
+ * intervals could look faster than the whole.
+ */
+function tailOf(histogram: Histogram): number {
+  return histogram.percentile((100 * Math.ceil(0.99 * histogram.count)) / histogram.count);
+}
+
 export function intervalFor(seconds: number): number {
   return Math.max(LEAST_INTERVAL_SECONDS, Number.isFinite(seconds) ? seconds / INTERVALS : 0);
 }
@@ -63,6 +71,7 @@ export class Recorder {
     // The rate of a short rest would be mostly noise. But the end of a stall must not be dropped.
     const isWorthIt = Math.max(seconds - this.#closedAt, this.#recent.max / 1e9) > this.#interval / 2;
     if (seconds > this.#closedAt && (isWorthIt || this.#timeline.length === 0)) this.#closeInterval(seconds);
+    else this.#addRestToLastInterval();
     const seen = OPERATIONS.filter((operation) => this.#whole[operation].count > 0);
     return {
       seconds,
@@ -88,12 +97,20 @@ export class Recorder {
     };
   }
 
+  #addRestToLastInterval(): void {
+    const last = this.#timeline.at(-1);
+    if (last === undefined || this.#recent.count === 0) return;
+    last.p50 ??= this.#recent.percentile(50);
+    last.p99 = Math.max(last.p99 ?? 0, tailOf(this.#recent));
+    last.max = Math.max(last.max ?? 0, this.#recent.max);
+  }
+
   #closeInterval(at: number): void {
     const recent = this.#recent;
     this.#timeline.push({
       at: Number(at.toFixed(6)),
       perSecond: Number(((this.count - this.#closedCount) / (at - this.#closedAt)).toFixed(2)),
-      ...(recent.count === 0 ? {} : { p50: recent.percentile(50), p99: recent.percentile(99), max: recent.max }),
+      ...(recent.count === 0 ? {} : { p50: recent.percentile(50), p99: tailOf(recent), max: recent.max }),
     });
     recent.reset();
     this.#closedAt = at;

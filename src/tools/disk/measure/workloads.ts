@@ -101,10 +101,13 @@ export function workloadOf(flags: WorkloadFlags, size: number, hdds: readonly st
       `${formatSize(size)} would hold more than ${MAX_KEYS / 1e6} million keys; raise --value-size, or lower --size`,
     );
   }
+  // Reads of cached values need no disk, so the writes alone show what a node with a large cache can do.
+  const hasBoth = job.readShare > 0 && job.readShare < 1 && job.rate === 0;
+  const cached = hasBoth ? [{ ...job, name: `${job.name}, writes only`, readShare: 0 }] : [];
   if (!isSteady)
     return {
       plain: [[inFile(FILE, { ...job, bytes: Math.ceil(job.bytes / BLOCK_BYTES) * BLOCK_BYTES })]],
-      engine: [job],
+      engine: [job, ...cached],
     };
   if (job.readShare === 1) usage("--steady needs writes: without them, merge has nothing to do");
   // Scattered writes fill the cache of a shingled disk, which sequential ones would bypass.

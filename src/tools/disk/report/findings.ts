@@ -7,6 +7,7 @@ import { byteSize, duration, figure, percent } from "../units.ts";
 import { CLIFF, cliffOf, type Difference, differenceOf, valueOf } from "./statistics.ts";
 import { caveatsOf } from "./caveats.ts";
 import { type Entry, equalsOf } from "./equals.ts";
+import { loadOf } from "./load.ts";
 
 const LEVELS = ["problem", "warning", "good", "note"] as const;
 
@@ -152,8 +153,12 @@ function judgeFlushes(disk: DiskResult): Finding[] {
   return finding("good", "flushes", `${text} That is fast enough for a replicated log.`);
 }
 
+function longestOf({ latency }: Measurement): number {
+  return Math.max(0, ...Object.values(latency).map(({ max }) => max));
+}
+
 function judgeCourse(measurement: Measurement): Finding[] {
-  const { job, perSecond, latency } = measurement;
+  const { job, perSecond } = measurement;
   const title = titleOf(measurement);
   const chance = job.options?.rate_process === "poisson" ? 3 / Math.sqrt(job.rate * measurement.seconds) : 0;
   // fio rounds the rate of each of its threads.
@@ -174,8 +179,15 @@ function judgeCourse(measurement: Measurement): Finding[] {
         "That is typical of an exhausted write cache, a shingled disk, or a used-up burst quota. Unless other load began then, plan with the lower figure.",
     );
   }
-  const longest = Math.max(...Object.values(latency).map(({ max }) => max));
+  const longest = longestOf(measurement);
   const usual = percentileOf(measurement, 50);
+  if (measurement.tool === "engine" && usual > STALL.ns) {
+    return finding(
+      "warning",
+      "slow",
+      `"${title}" is too much for this disk: the median operation took ${duration(usual)}, and the longest ${duration(longest)}. Clients would wait that long.`,
+    );
+  }
   if (longest < Math.max(STALL.ns, STALL.medians * usual)) return [];
   return finding(
     "warning",
@@ -288,6 +300,7 @@ export function findingsOf({ disks, interrupted, remarks = [] }: Run): Finding[]
     const others = disks.filter((other) => other !== disk);
     const own = [
       judgeData(disk),
+      loadOf(disk).flatMap((text) => finding("note", "load", text)),
       judgeFacts(disk),
       judgeSharing(disk, others),
       ...disk.measurements.map((one) => caveatsOf(one, disk.facts.kind)),
@@ -316,12 +329,13 @@ export function findingsOf({ disks, interrupted, remarks = [] }: Run): Finding[]
       ),
     );
   } else if (!has("failed", "verify", "unwritten")) {
-    if (!has("rate", "cliff", "stall"))
+    const longest = Math.max(...disks.flatMap(({ measurements }) => measurements.map(longestOf)));
+    if (!has("rate", "cliff", "stall", "slow"))
       all.push(
         ...finding(
           "good",
           "even",
-          `No stall above ${duration(STALL.ns)} and no lasting drop in speed was seen during this run.`,
+          `The speed had no lasting drop during this run, and the longest operation took ${duration(longest)}.`,
         ),
       );
     if (compared === disks.length && !has("odd", "same-disk"))
