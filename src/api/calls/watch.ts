@@ -194,6 +194,11 @@ function pause({ clock, closed }: WatchHost, signal: AbortSignal): Promise<void>
 /** Ends watches that their callers have dropped. A caller that waits for a change keeps its watch alive. */
 const forgotten = new FinalizationRegistry<AbortController>((ended) => ended.abort());
 
+/** Outside of `watchPrefix`, whose closures all keep the watch alive. */
+function unregister(ended: AbortController): () => void {
+  return () => forgotten.unregister(ended);
+}
+
 export function watchPrefix(
   host: WatchHost,
   prefix: Key,
@@ -203,7 +208,9 @@ export function watchPrefix(
   const ended = abortedBy(signal);
   const states = new PrefixStates(host, prefix, { initial }, ended);
   const next = (): Promise<KeyState> => states.next();
-  forgotten.register(next, ended);
+  // The registry holds `ended`, and through its reason the stack of the `close` that has aborted it, with the watch.
+  if (!ended.signal.aborted) forgotten.register(next, ended, ended);
+  ended.signal.addEventListener("abort", unregister(ended));
   return Object.assign(watchOf(prefix, ended, next), { ready: states.ready });
 }
 
