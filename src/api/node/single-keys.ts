@@ -5,6 +5,7 @@ import type { Key } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import { needsPages } from "../../executor/paged-calls.ts";
 import type { Bytes } from "../../callers/bytes.ts";
+import type { EnteringCall } from "../../services/monitoring/entrance.ts";
 import { writeKey } from "../../node/promises.ts";
 import {
   type Condition,
@@ -87,7 +88,7 @@ export class SingleKeys {
       });
     const outcome = await life.count(
       typeof given !== "function" && needsString(given)
-        ? life.order.run(key, call, "part", async () => this.#inPages(key, given, await send()))
+        ? this.#changePart(call, given, send)
         : life.order.run(key, call, "operation", send),
     );
     const error = outcome.status === "failed" ? failureError(outcome.reason) : null;
@@ -95,10 +96,27 @@ export class SingleKeys {
     return outcome;
   }
 
-  async #inPages(key: Key, operation: Operation & Step, outcome: WriteAnswer): Promise<WriteAnswer> {
-    if (!needsPages(operation, outcome)) return outcome;
+  /** An append that is too long for an operation continues as a call, and a shorter one would pass it. So the later ones are calls. */
+  #changePart(
+    call: EnteringCall & { readonly keys: readonly [Key] },
+    operation: Operation & Step,
+    send: () => Promise<WriteAnswer>,
+  ): Promise<WriteAnswer> {
+    const { order } = this.#life;
+    const [key] = call.keys;
+    const route = operation.kind === "append" ? "append" : "part";
+    const before = order.lastRoute(key);
+    if (route === "append" && (before === "append" || before === "turn"))
+      return order.run(key, call, "turn", () => this.#asCall(key, operation));
+    return order.run(key, call, route, async () => {
+      const outcome = await send();
+      return needsPages(operation, outcome) ? this.#asCall(key, operation) : outcome;
+    });
+  }
+
+  async #asCall(key: Key, operation: Operation & Step): Promise<WriteAnswer> {
     const run = (keyspace: Keyspace): WriteOutcome => writeOutcomeOf(keyspace.apply(key, operation), 0);
-    return answerOf(await this.#calls.inTurn(key, { keys: [key], access: "write", run }));
+    return answerOf(await this.#calls.inTurn(key, { keys: [key], access: "write", bytes: valueBytes(operation), run }));
   }
 
   #send(key: Key, operation: Operation & Step): Promise<WriteOutcome> {

@@ -6,8 +6,11 @@ import type { Key } from "../../base/key.ts";
 import type { EnteringCall } from "../../services/monitoring/entrance.ts";
 import { type Backlog, isTrouble, type Resume } from "./backlog.ts";
 
-/** "part": an operation that continues as a call if its string lies in pages. "turn": a call that waits for transactions first. */
-export type Route = "operation" | "part" | "call" | "turn";
+/**
+ * "part": an operation that continues as a call if its string lies in pages. "append": the same, also if the string gets too long.
+ * "turn": a call that waits for transactions first.
+ */
+export type Route = "operation" | "part" | "append" | "call" | "turn";
 
 /** Writes that follow each other on one route. */
 interface Stretch {
@@ -49,6 +52,11 @@ export class WriteOrder {
       (error: unknown) => this.#onEnded(key, stretch, error),
     );
     return result;
+  }
+
+  /** That of the last unfinished write of the key. */
+  lastRoute(key: Key): Route | undefined {
+    return this.#last.get(key)?.route;
   }
 
   /** Begins a read when the earlier writes of its key have begun. */
