@@ -41,6 +41,7 @@ import type { NodeStatus } from "./calls/status.ts";
 import type { WaitOptions } from "./calls/structures/common.ts";
 import type { NodeTransaction, NodeTransactionOptions } from "./calls/transaction.ts";
 import type { Versioned } from "./calls/versioned.ts";
+import { RunningDeletions } from "./calls/running-deletions.ts";
 import { NodeView, type ViewOptions } from "./view.ts";
 import { type KeysWatch, type Watch, WATCH_NAMES, watchKey, type WatchOptions, watchPrefix } from "./calls/watch.ts";
 
@@ -65,6 +66,7 @@ export class PlogDatabase extends KeyCalls<number | null> {
   readonly logs: Logs;
   readonly #backend: Backend;
   readonly #ask: Ask;
+  readonly #deletions: RunningDeletions;
   readonly #listings: Listings;
   readonly #locks: Locks;
   readonly #end: () => Promise<void>;
@@ -73,18 +75,21 @@ export class PlogDatabase extends KeyCalls<number | null> {
   /** `end` is the last step of `close`. @internal */
   constructor(backend: Backend, end: () => Promise<void>) {
     const listings = new Listings(backend);
+    const deletions = new RunningDeletions(backend.ask);
     const ask: Ask = (name, ...values) => {
       noteOutside(name, values);
-      return backend.ask(name, ...values);
+      return deletions.ask(name, ...values);
     };
     const shown = (key: Key, version?: number): void => listings.prefixWatches.note(key, version);
     super({ ask, call: tracedCall, shown }, (version) => version);
     this.#backend = backend;
     this.#ask = ask;
+    this.#deletions = deletions;
     this.#listings = listings;
     this.#locks = new Locks(backend);
     this.#end = end;
     this.logs = new Logs({
+      prefix: "",
       ask,
       clock: backend.clock,
       closed: backend.closed,
@@ -127,7 +132,7 @@ export class PlogDatabase extends KeyCalls<number | null> {
 
   /**
    * Deletes the keys of all types that begin with these bytes, in batches, and returns their number. It can leave a key
-   * that is written meanwhile. After an error, some keys may be deleted: repeat the call. An empty prefix is INVALID.
+   * that others write meanwhile, and keeps what its own caller writes after the call. After an error, some keys may be deleted: repeat the call. An empty prefix is INVALID.
    *
    * @example
    * ```js
@@ -148,7 +153,9 @@ export class PlogDatabase extends KeyCalls<number | null> {
   deletePrefix(prefix: Bytes, options: DeletePrefixOptions): Promise<number | null>;
   async deletePrefix(prefix: Bytes, options: DeletePrefixOptions = {}): Promise<number | null> {
     if (prefixOf(prefix) === "") throw invalid("deletePrefix needs a prefix, because an empty one means all keys");
-    return deleteAll(this.#listings.pages(prefixOf(prefix)), this.#ask, this.#backend, fenceIn(options));
+    const fence = fenceIn(options);
+    const pages = this.#listings.pages(prefixOf(prefix));
+    return this.#deletions.run(userKey(prefixOf(prefix)), fence, (ask) => deleteAll(pages, ask, this.#backend, fence));
   }
 
   /**
@@ -203,7 +210,10 @@ export class PlogDatabase extends KeyCalls<number | null> {
    * await node.batch([{ type: "put", key: "doc/7", value: "{}" }], { versions: true }); // => [1]
    * ```
    */
-  batch(operations: readonly NodeBatchOperation[], options: { readonly versions: true }): Promise<number[] | null>;
+  batch(
+    operations: readonly NodeBatchOperation[],
+    options: BatchOptions & { readonly versions: true },
+  ): Promise<number[] | null>;
   /**
    * Applies a batch, and returns for each operation the index of its entry, the sum of its counter, or null. A batch whose
    * `requestId` is known writes nothing, and returns only its first indexes. Null: a condition did not hold.
@@ -220,11 +230,11 @@ export class PlogDatabase extends KeyCalls<number | null> {
    */
   batch<const Operations extends readonly NodeBatchOperation[]>(
     operations: Operations,
-    options: { readonly results: true },
+    options: BatchOptions & { readonly results: true },
   ): Promise<BatchResults<Operations> | null>;
   /**
-   * Applies all operations at one moment, in their order. False: a check or fence did not hold, and nothing was written. Unlike
-   * transactions, batches that write the same keys do not conflict: they meet at one node, and share their commits.
+   * Applies all operations at one moment, in their order. False: a check or fence did not hold, and nothing was written. With
+   * `orThrow`, it rejects with CHECK_FAILED instead. Batches that write the same keys do not conflict, but share their commits.
    *
    * @example
    * ```js
@@ -235,9 +245,10 @@ export class PlogDatabase extends KeyCalls<number | null> {
    * ];
    * await node.batch(operations); // => true
    * await node.batch(operations); // => false
+   * await node.batch(operations, { orThrow: true }).catch(({ code, key }) => [code, key]); // => ["CHECK_FAILED", "doc/7"]
    * ```
    */
-  batch(operations: readonly NodeBatchOperation[]): Promise<boolean>;
+  batch(operations: readonly NodeBatchOperation[], options?: Pick<BatchOptions, "orThrow">): Promise<boolean>;
   async batch(
     operations: readonly NodeBatchOperation[],
     options?: BatchOptions,
@@ -245,7 +256,7 @@ export class PlogDatabase extends KeyCalls<number | null> {
     const shown = shownBy(options);
     checkArray("operations", operations);
     const types = shown === "results" ? operations.map((operation) => operation?.type) : [];
-    const written = await sendBatch(this.#ask, this.#backend, operations, shown);
+    const written = await sendBatch(this.#ask, this.#backend, operations, shown, options);
     for (const key of written?.strings ?? []) this.#listings.prefixWatches.note(key);
     if (shown === "nothing") return written !== null;
     return written && (shown === "versions" ? written.versions : resultsOf(types, written));
@@ -356,7 +367,7 @@ export class PlogDatabase extends KeyCalls<number | null> {
    * (await node.range({ prefix: "user:", cursor: page.cursor }).toArray()).length; // => 1
    * ```
    */
-  range<const Options extends NodeRangeOptions>(
+  range<const Options extends NodeRangeOptions = { readonly values: true }>(
     options?: OnlyKnown<Options, NodeRangeOptions>,
   ): NodeRange<NodeEntry<Options>>;
   range(options: NodeRangeOptions = {}): NodeRange<unknown> {
@@ -478,7 +489,9 @@ export class PlogDatabase extends KeyCalls<number | null> {
    * ```
    */
   close(): Promise<void> {
-    return (this.#closing ??= this.#backend.close(this.#locks.releaseAll).then(this.#end));
+    return (this.#closing ??= this.#deletions
+      .afterWrites(() => this.#backend.close(this.#locks.releaseAll))
+      .then(this.#end));
   }
 
   /**

@@ -4,13 +4,14 @@
  * repeated.
  *
  * The nodes are PlogNode objects like those of `openNode`, so an application can be tested unchanged. The application
- * itself is not simulated: a scenario that waits for real timers, files or sockets is not repeatable.
+ * itself is not simulated: a scenario that waits for real files or sockets is not repeatable, and a real timer is an error.
  *
  * @module plogdb/sim
  */
 import { Random } from "../base/random.ts";
 import { DEFAULT_LIMITS } from "../net/options.ts";
 import { HARDWARE, type Host, REQUEST_MS, SimulatedNodes } from "../sim/nodes.ts";
+import { RealTimerGuard } from "../sim/real-timer-guard.ts";
 import { wallMsAt } from "../sim/virtual-time.ts";
 import { FaultInjector, WEATHER_KINDS, type WeatherKind } from "../sim/fault-injector.ts";
 import { type OptionNames, refuseUnknownOptions } from "../config/known-options.ts";
@@ -47,7 +48,7 @@ export type { Fence, KeyOperation, NodeBatchOperation } from "./calls/batch.ts";
 export type { Encoding } from "./calls/encodings.ts";
 export type { NodeEntry, NodeRange, NodeRangeOptions } from "./calls/range.ts";
 export type { NodeView, ViewOptions, ViewState } from "./view.ts";
-export type { ViewTransaction } from "./calls/view-calls.ts";
+export type { ViewOperation, ViewTransaction, WholeOperation } from "./calls/view-calls.ts";
 export type { KeyState, KeysWatch, Watch, WatchOptions } from "./calls/watch.ts";
 export { WEATHER_KINDS, type WeatherKind };
 
@@ -102,6 +103,8 @@ const START_MS = 10_000;
 const START_MESSAGES = 10;
 /** The simulation runs for at most this much virtual time before it lets the scenario's promises continue. */
 const SLICE_MS = 50;
+/** The nodes have accepted a jump of their clocks after this time. */
+const JUMP_MS = 3000;
 const MAX_VALUE_BYTES = 1 << 20;
 /** Nodes reconnect and compare their data sooner than on real machines, so that short scenarios see a recovery. */
 const TUNING = {
@@ -121,6 +124,7 @@ export class Simulation {
   readonly #startMs: number;
   readonly #clients = new Map<PlogClient, SimulatedClient>();
   readonly #around: SimulatedSurroundings;
+  readonly #timerGuard = new RealTimerGuard();
   #lastClient = 0;
   #isAwaited = false;
   /** The nodes n1, n2 and so on. A node that is not running rejects calls with LOADING. */
@@ -172,7 +176,8 @@ export class Simulation {
    * ```
    */
   now(): number {
-    return wallMsAt(this.#cluster.time.nowUs);
+    const { nowUs, skippedMs } = this.#cluster.time;
+    return wallMsAt(nowUs) + skippedMs;
   }
 
   /**
@@ -192,6 +197,24 @@ export class Simulation {
         resolve();
       });
     });
+  }
+
+  /**
+   * Moves all wall clocks ahead by this much, at the cost of three virtual seconds. Values expire, and so can locks, which get no
+   * time to renew themselves. Timers, such as those of `sleep`, and `limitMs` count only the three seconds.
+   *
+   * @example
+   * ```js
+   * await sim.nodes[0].set("session", "ann", { ttlMs: 3_600_000 });
+   * await sim.jump(3_601_000);
+   * await sim.nodes[0].has("session"); // => false
+   * ```
+   */
+  async jump(ms: number): Promise<void> {
+    if (!Number.isInteger(ms) || ms < 0 || ms > MAX_MS)
+      throw new RangeError(`jump: ms is a whole number from 0 to ${MAX_MS}`);
+    this.#cluster.time.skippedMs += Math.max(0, ms - JUMP_MS);
+    await this.sleep(Math.min(ms, JUMP_MS));
   }
 
   /**
@@ -346,6 +369,7 @@ export class Simulation {
     try {
       return await this.#live(scenario, limitMs);
     } finally {
+      this.#timerGuard.close();
       this.#cluster.end();
     }
   }
@@ -359,12 +383,15 @@ export class Simulation {
     const beganUs = time.nowUs;
     this.#faultInjector?.begin();
     let isRunning = true;
-    const ended = scenario(this).finally(() => {
-      isRunning = false;
-    });
+    const ended = this.#timerGuard
+      .run(() => scenario(this))
+      .finally(() => {
+        isRunning = false;
+      });
     ended.catch(() => undefined); // awaited below; this prevents an unhandled rejection until then
     while (isRunning) {
       await nextTurn(); // lets the scenario run until it has to wait for virtual time
+      if (this.#timerGuard.error !== null) throw this.#timerGuard.error;
       // The scenario can have ended during the await. The compiler does not see that assignment, hence the cast.
       if (!(isRunning as boolean)) break;
       if (time.nowUs - beganUs > limitMs * 1000) {
@@ -390,6 +417,7 @@ export class Simulation {
 refuseSurplusArguments(Simulation.prototype, {
   now: 0,
   sleep: 1,
+  jump: 1,
   random: 1,
   connect: 0,
   pause: 2,

@@ -2,23 +2,23 @@
 import { PlogError } from "../base/plog-error.ts";
 import type { OnlyKnown } from "../config/known-options.ts";
 import type { Bytes } from "../callers/bytes.ts";
-import { copied } from "../callers/context.ts";
 import { refuseSurplusArguments } from "../callers/no-options.ts";
 import type { DeletePrefixOptions } from "./calls/delete-prefix.ts";
-import { type BatchOptions, type BatchResults, shownBy } from "./calls/batches.ts";
+import { type BatchOptions, type BatchResults } from "./calls/batches.ts";
 import type { KeyCalls } from "./calls/key-calls.ts";
-import { ViewCalls, ViewNames, type ViewTransaction } from "./calls/view-calls.ts";
+import {
+  ViewCalls,
+  ViewNames,
+  type ViewOperation,
+  type ViewTransaction,
+  type WholeOperation,
+} from "./calls/view-calls.ts";
 import type { NodeElection } from "./locks/election.ts";
 import type { NodeLock } from "./locks/lock.ts";
 import type { LockOptions, LockWaitOptions } from "./locks/locks.ts";
-import { checkArray, checkOptions } from "./calls/arguments.ts";
-import {
-  commandOfOperation,
-  type Fence,
-  type KeyOperation,
-  type NodeBatchOperation,
-  type PartOperation,
-} from "./calls/batch.ts";
+import { Logs } from "./logs/logs.ts";
+import { checkOptions } from "./calls/arguments.ts";
+import type { NodeBatchOperation } from "./calls/batch.ts";
 import { type Encoding, encodingOf } from "./calls/encodings.ts";
 import type { KeyList, KeysOptions } from "./calls/keys.ts";
 import { type Listing, listingOf } from "../callers/listing.ts";
@@ -39,14 +39,13 @@ export interface ViewState<Value> extends KeyState<string, Value> {
   readonly error?: PlogError;
 }
 
-/** An operation of a batch, on a key of a view. The `fence` of a lock has its whole key as bytes, and is passed on as it is. */
-export type ViewOperation<Value> = KeyOperation<string, Value> | PartOperation<string> | Fence;
-
 interface Viewed extends KeyCalls<number | null> {
   deletePrefix(prefix: Bytes, options: DeletePrefixOptions): Promise<number | null>;
-  batch(operations: readonly NodeBatchOperation[], options: { readonly versions: true }): Promise<number[] | null>;
-  batch(operations: readonly NodeBatchOperation[], options: { readonly results: true }): Promise<unknown[] | null>;
-  batch(operations: readonly NodeBatchOperation[]): Promise<boolean>;
+  readonly logs: Logs;
+  batch(
+    operations: readonly NodeBatchOperation[],
+    options?: BatchOptions,
+  ): Promise<boolean | readonly unknown[] | null>;
   transaction<Result>(
     body: (tx: NodeTransaction) => Promise<Result> | Result,
     options?: NodeTransactionOptions,
@@ -67,6 +66,8 @@ const DIRECT = { call: <Result>(_operation: string, _key: unknown, run: () => Pr
 
 /** Its calls do what those of {@link PlogDatabase} do. A watch throws when you take a `value` that the encoding cannot read. */
 export class NodeView<Value> extends ViewCalls<Value, number | null> {
+  /** The logs whose names have the prefix. They take and return bytes, without the encoding. */
+  readonly logs: Logs;
   readonly #node: Viewed;
   readonly #source: RangeSource;
   readonly #names: ViewNames<Value>;
@@ -78,6 +79,7 @@ export class NodeView<Value> extends ViewCalls<Value, number | null> {
     if (typeof prefix !== "string" || !prefix.isWellFormed()) throw new TypeError("`prefix` is well-formed text");
     const names = new ViewNames(outer + prefix, encodingOf(encoding));
     super(node, names, DIRECT);
+    this.logs = Logs.under(node.logs, names.prefix);
     this.#node = node;
     this.#source = source;
     this.#names = names;
@@ -120,7 +122,7 @@ export class NodeView<Value> extends ViewCalls<Value, number | null> {
    * for await (const { key, value } of users.range({ gte: "7", limit: 20 })) console.log(key, value.name);
    * ```
    */
-  range<const Options extends NodeRangeOptions>(
+  range<const Options extends NodeRangeOptions = { readonly values: true }>(
     options?: OnlyKnown<Options, NodeRangeOptions>,
   ): NodeRange<NodeEntry<Options, string, Value>>;
   range(options: NodeRangeOptions = {}): NodeRange<unknown> {
@@ -182,7 +184,7 @@ export class NodeView<Value> extends ViewCalls<Value, number | null> {
   }
 
   /**
-   * Adds the prefix to an operation and encodes its value, for {@link PlogDatabase.batch}.
+   * Adds the prefix to an operation and encodes its value, for the batch of a node, of a transaction, or of another view.
    *
    * @example
    * ```js
@@ -190,13 +192,8 @@ export class NodeView<Value> extends ViewCalls<Value, number | null> {
    * await node.batch([users.operation({ type: "put", key: "7", value: { name: "ann" } })]);
    * ```
    */
-  operation(operation: ViewOperation<Value>): NodeBatchOperation {
-    commandOfOperation(operation as NodeBatchOperation); // it checks only the names of the fields
-    if (operation.type === "fence" && typeof operation.key !== "string") return operation;
-    const key = this.#names.whole(operation.key as string); // bytes were handled above
-    return operation.type === "put"
-      ? { ...operation, key, value: copied(this.#names.encode(operation.value)) }
-      : { ...operation, key };
+  operation(operation: ViewOperation<Value>): WholeOperation {
+    return this.#names.operation(operation);
   }
 
   /**
@@ -208,7 +205,10 @@ export class NodeView<Value> extends ViewCalls<Value, number | null> {
    * await users.batch([{ type: "put", key: "7", value: {} }], { versions: true }); // => [1]
    * ```
    */
-  batch(operations: readonly ViewOperation<Value>[], options: { readonly versions: true }): Promise<number[] | null>;
+  batch(
+    operations: readonly ViewOperation<Value>[],
+    options: BatchOptions & { readonly versions: true },
+  ): Promise<number[] | null>;
   /**
    * Applies a batch, and returns its indexes and sums.
    *
@@ -220,7 +220,7 @@ export class NodeView<Value> extends ViewCalls<Value, number | null> {
    */
   batch<const Operations extends readonly ViewOperation<Value>[]>(
     operations: Operations,
-    options: { readonly results: true },
+    options: BatchOptions & { readonly results: true },
   ): Promise<BatchResults<Operations> | null>;
   /**
    * Applies operations on keys of the view at one moment.
@@ -231,16 +231,12 @@ export class NodeView<Value> extends ViewCalls<Value, number | null> {
    * await users.batch([{ type: "put", key: "7", value: {} }, { type: "increment", key: "count" }]); // => true
    * ```
    */
-  batch(operations: readonly ViewOperation<Value>[]): Promise<boolean>;
+  batch(operations: readonly ViewOperation<Value>[], options?: Pick<BatchOptions, "orThrow">): Promise<boolean>;
   async batch(
     operations: readonly ViewOperation<Value>[],
     options?: BatchOptions,
   ): Promise<boolean | readonly unknown[] | null> {
-    checkArray("operations", operations);
-    const all = Array.from(operations, (operation) => this.operation(operation));
-    const shown = shownBy(options);
-    if (shown === "results") return this.#node.batch(all, { results: true });
-    return shown === "versions" ? this.#node.batch(all, { versions: true }) : this.#node.batch(all);
+    return this.#node.batch(this.#names.operations(operations), options);
   }
 
   /**
@@ -364,7 +360,7 @@ export class NodeView<Value> extends ViewCalls<Value, number | null> {
   }
 
   /**
-   * The view within a transaction.
+   * The view within a transaction, which may be that of another view.
    *
    * @example
    * ```js
@@ -372,7 +368,7 @@ export class NodeView<Value> extends ViewCalls<Value, number | null> {
    * await node.transaction(async (tx) => users.in(tx).set("7", { ...(await users.in(tx).get("7")), age: 30 }));
    * ```
    */
-  in(tx: NodeTransaction): ViewTransaction<Value> {
+  in(tx: NodeTransaction | ViewTransaction<unknown>): ViewTransaction<Value> {
     return ViewCalls.within(tx, this.#names);
   }
 }

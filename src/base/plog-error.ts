@@ -37,13 +37,17 @@ export type PlogErrorCode =
   | "ELSEWHERE"
   /** It is unknown whether the write was applied. */
   | "UNKNOWN"
+  /** A log knows a request id of the transaction. So an earlier try was applied, and this one has written nothing. */
+  | "REPEATED"
+  /** A check, a fence or an expected index of a batch did not hold. `operation` and `key` name it. */
+  | "CHECK_FAILED"
   /** increment: the value is not a 64-bit integer. */
   | "NOT_INTEGER"
   /** increment: the result would not fit into 64 bits. */
   | "OVERFLOW"
   /** The key holds another type of value than the call works on. */
   | "WRONG_TYPE"
-  /** A checkpoint has removed these entries of a log. */
+  /** A checkpoint or a trim has removed these entries of a log. */
   | "TRIMMED"
   /** A key or a value exceeds its limit. */
   | "TOO_LARGE"
@@ -57,8 +61,11 @@ export type PlogErrorCode =
   | "INVALID"
   | OpenErrorCode;
 
-/** not-applied: the write was not applied, and never will be. unknown: it may have been applied, or may still be. */
-export type WriteDoubt = "not-applied" | "unknown";
+/**
+ * not-applied: the write was not applied, and never will be. unknown: it may have been applied, or may still be. applied: an earlier
+ * try of the same request was applied.
+ */
+export type WriteDoubt = "not-applied" | "unknown" | "applied";
 
 /** The refusals for a reason of the cluster. */
 export const PROBLEM_CODES = [
@@ -83,6 +90,8 @@ export class PlogError extends Error {
   declare readonly operation?: string;
   /** The key of that call: text, or bytes if it is no UTF-8. */
   declare readonly key?: string | Uint8Array;
+  /** With REPEATED: the index that the earlier try has got in the log `key`. */
+  declare readonly index?: number;
 
   constructor(code: PlogErrorCode, message: string, outcome?: WriteDoubt, cause?: unknown) {
     super(message, cause === undefined ? undefined : { cause });

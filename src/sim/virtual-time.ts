@@ -17,6 +17,8 @@ interface Event {
 
 export class VirtualTime {
   nowUs = 0;
+  /** All wall clocks have been set forward by this. */
+  skippedMs = 0;
   #heap: Event[] = [];
   #order = 0;
 
@@ -88,7 +90,7 @@ export class VirtualClock implements Clock {
   }
 
   wallMs(): number {
-    return wallMsAt(this.#time.nowUs) + this.#wallOffsetMs;
+    return wallMsAt(this.#time.nowUs) + this.#time.skippedMs + this.#wallOffsetMs;
   }
 
   defer(run: () => void): void {

@@ -1,6 +1,6 @@
 /**
- * A write batch of the library: checks of versions, and writes that depend on no result. It is JSON data, so any node can run
- * it (H1). The form is part of the wire format. Bytes are text with one character per byte.
+ * A write batch of the library: checks of versions, and writes that depend on no result. The commit of a transaction is one too.
+ * It is JSON data, so any node can run it (H1). The form is part of the wire format. Bytes are text with one character per byte.
  */
 import { addInt64, isInt64 } from "./int64.ts";
 import type { Key } from "../base/key.ts";
@@ -13,9 +13,12 @@ import { circumstancesOf, logOf } from "./structures/log.ts";
 import {
   appendOf,
   type BatchNumbers,
+  type EarlierTry,
+  findEarlierTry,
   type Proof,
   RefusedAppend,
   recallAppends,
+  type Request,
   type Unproven,
 } from "./structures/log-batch.ts";
 import { MemberSet } from "./structures/set.ts";
@@ -96,7 +99,6 @@ const WRITES = {
   // These two write nothing. They are types, because an older host would ignore a field.
   fence: () => undefined,
   version: () => undefined,
-  // A host of the previous release throws at the next ones, so their batch returns to its node, and runs there.
   append: (keyspace, key, [value = ""]) =>
     apply(keyspace, key, { kind: "append", value: toBytes(value), maxBytes: keyspace.maxValueBytes }),
   expire: (keyspace, key, [expiryMs, ttlMs]) =>
@@ -134,20 +136,26 @@ const WRITES = {
     if (index === "conflict") throw new RefusedAppend("displaced");
     return index;
   },
+  "logs.trim": (keyspace, key, [upTo, maxLength]) =>
+    logOf(keyspace, key).trim(upTo ? { upTo: Number(upTo) } : { maxLength: Number(maxLength) }, keyspace.nowMs),
 } satisfies Record<string, (keyspace: Keyspace, key: Key, words: readonly string[]) => unknown>;
 
 export type WriteType = keyof typeof WRITES;
 
-/** These have an index or a sum as their result. */
+/** These have an index, a sum or a count as their result. */
 const NUMBERING: ReadonlySet<string> = new Set<WriteType>([
   "logs.append",
+  "logs.trim",
   "increment",
   "hash.increment",
   "sortedSet.increment",
 ]);
 
+/** The version in a check that holds for any key that exists. */
+export const ANY_VERSION = -1;
+
 /** Version 0: the key is absent. */
-type Checks = readonly (readonly [key: Key, version: number])[];
+export type Checks = readonly (readonly [key: Key, version: number])[];
 /** Numbers are words too, because JSON has no infinite ones. */
 type Writes = readonly (readonly [type: WriteType, key: Key, words: readonly string[]])[];
 
@@ -156,10 +164,7 @@ interface PlainBatch {
   readonly writes: Writes;
 }
 
-/**
- * A batch that appends to a log, or returns results. It has no `checks`, so a host of the previous release throws before it judges
- * any condition, and the batch returns to its node (A6).
- */
+/** A batch that appends to a log, or returns results. */
 interface NumberedBatch {
   readonly conditions: Checks;
   readonly writes: Writes;
@@ -168,7 +173,27 @@ interface NumberedBatch {
   readonly proof?: Proof | undefined;
 }
 
-export type WriteBatch = PlainBatch | NumberedBatch;
+/** What a run of a transaction has relied on. */
+export interface Premises {
+  /** A key that is absent before and after has not changed, although a collection raises its stamp. */
+  readonly reads: Checks;
+  /** `reads` has the stamps of absent keys too, and each key must still have its own (L12). */
+  readonly isExact: boolean;
+  readonly requests: readonly Request[];
+  /** The transactions of its host may be waiting for this one (C58). */
+  readonly hasTurn: boolean;
+}
+
+/**
+ * A batch that tells why it has failed, or checks that a key exists. It has neither `checks` nor `conditions`, so a host of the
+ * previous release throws before it judges anything, and the batch returns to its node (A6).
+ */
+interface JudgedBatch extends Omit<NumberedBatch, "conditions"> {
+  readonly tests: Checks;
+  readonly premises?: Premises | undefined;
+}
+
+export type WriteBatch = PlainBatch | NumberedBatch | JudgedBatch;
 
 export function writeOfPut(key: Key, { value, expiryMs, ttlMs }: SetOperation): Writes[number] {
   const words = [toByteString(value), String(expiryMs)];
@@ -180,25 +205,53 @@ export function isWriteBatch(packed: unknown): packed is WriteBatch {
   return typeof packed === "object" && packed !== null && "writes" in packed;
 }
 
+export function hasTurn(batch: WriteBatch): boolean {
+  return "tests" in batch && batch.premises?.hasTurn === true;
+}
+
 /** For each write of the type "version", that of its key after the batch. 0: the key is absent. */
 export type BatchVersions = readonly number[];
 
-/** False: a check does not hold. */
-export type BatchOutcome = boolean | BatchVersions | BatchNumbers | Unproven;
+/** The first condition of a batch that does not hold. */
+export interface FailedCondition {
+  readonly failed: readonly [type: "check" | "fence" | "logs.append", key: Key];
+}
 
-type OnThrown = (type: WriteType, key: Key) => void;
+/** The premises of a transaction do not hold: these keys have changed, or it is a repetition. */
+export interface Refuted {
+  readonly lost: readonly Key[];
+  readonly earlier: EarlierTry | null;
+}
+
+/** False: a check does not hold. */
+export type BatchOutcome = boolean | BatchVersions | BatchNumbers | Unproven | FailedCondition | Refuted;
+
+/** What a batch can have at its own node. */
+export interface LocalParts {
+  onThrown(type: WriteType, key: Key): void;
+  /** Makes the changes that are no data, before the writes. */
+  change(keyspace: Keyspace): void;
+}
 
 /** It shows new versions only on request, because that ends its group commit (C10). */
-export function runWriteBatch(batch: WriteBatch, keyspace: Keyspace, onThrown?: OnThrown): BatchOutcome {
+export function runWriteBatch(batch: WriteBatch, keyspace: Keyspace, local?: LocalParts): BatchOutcome {
   const { writes } = batch;
-  const showsNumbers = "conditions" in batch && batch.showsNumbers;
-  if ("conditions" in batch) {
+  const isJudged = "tests" in batch;
+  const refuted = isJudged && batch.premises !== undefined ? refute(batch.premises, keyspace) : null;
+  if (refuted !== null) return refuted;
+  const showsNumbers = "showsNumbers" in batch && batch.showsNumbers;
+  if ("showsNumbers" in batch) {
     // The first try may have changed what the conditions look at, so the ids come before them (A1).
-    const earlier = recallAppends(writes, batch.proof, keyspace, (key) => onThrown?.("logs.append", key));
-    if (earlier === "conflict") return false;
-    if (earlier !== "new") return showsNumbers || "epochs" in earlier ? earlier : true;
+    const earlier = recallAppends(writes, batch.proof, keyspace, (key) => local?.onThrown("logs.append", key));
+    if (earlier !== "new") {
+      if ("misplaced" in earlier) return isJudged && { failed: ["logs.append", earlier.misplaced] };
+      return showsNumbers || "epochs" in earlier ? earlier : true;
+    }
   }
-  if (!holds("conditions" in batch ? batch.conditions : batch.checks, writes, keyspace)) return false;
+  const checks = isJudged ? batch.tests : "conditions" in batch ? batch.conditions : batch.checks;
+  const failed = failedCondition(checks, writes, keyspace);
+  if (failed !== null) return isJudged && { failed };
+  local?.change(keyspace);
   const numbers: (string | null)[] = [];
   for (const [type, key, words] of writes) {
     try {
@@ -207,7 +260,7 @@ export function runWriteBatch(batch: WriteBatch, keyspace: Keyspace, onThrown?: 
     } catch (error) {
       // The run is void. The other writes still run, so that the next run has their pages too (C8).
       if (error !== PAGE_MISS) {
-        onThrown?.(type, key);
+        local?.onThrown(type, key);
         throw error;
       }
     }
@@ -218,10 +271,22 @@ export function runWriteBatch(batch: WriteBatch, keyspace: Keyspace, onThrown?: 
   return shown.length === 0 || shown.map(([, key]) => (keyspace.kindOf(key) === null ? 0 : keyspace.stampOf(key)));
 }
 
-function holds(checks: Checks, writes: Writes, keyspace: Keyspace): boolean {
-  return (
-    checks.every(([key, version]) =>
-      keyspace.kindOf(key) === null ? version === 0 : keyspace.isUnchanged(key, version),
-    ) && writes.every(([type, key, words]) => type !== "fence" || tokenAt(keyspace, key) === Number(words[0]))
-  );
+function hasVersion(keyspace: Keyspace, key: Key, version: number): boolean {
+  if (keyspace.kindOf(key) === null) return version === 0;
+  return version === ANY_VERSION || keyspace.isUnchanged(key, version);
+}
+
+function refute({ reads, isExact, requests }: Premises, keyspace: Keyspace): Refuted | null {
+  const earlier = findEarlierTry(requests, keyspace);
+  const lost: Key[] = [];
+  for (const [key, version] of reads)
+    if (!(isExact ? keyspace.isUnchanged(key, version) : hasVersion(keyspace, key, version))) lost.push(key);
+  return lost.length === 0 && earlier === null ? null : { lost, earlier };
+}
+
+function failedCondition(checks: Checks, writes: Writes, keyspace: Keyspace): FailedCondition["failed"] | null {
+  for (const [key, version] of checks) if (!hasVersion(keyspace, key, version)) return ["check", key];
+  for (const [type, key, words] of writes)
+    if (type === "fence" && tokenAt(keyspace, key) !== Number(words[0])) return ["fence", key];
+  return null;
 }

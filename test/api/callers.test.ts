@@ -49,7 +49,7 @@ describe("the context of a caller", () => {
       const machine = user.run(99, () =>
         node?.logs.stateMachine({
           prefix: "log",
-          appliedIndex: () => note() && applied,
+          appliedIndex: () => ({ index: note() && applied, logId: 0 }),
           apply: () => {
             note();
             applied++;

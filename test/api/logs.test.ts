@@ -24,7 +24,7 @@ function database() {
   const of = (entity: string) => rows.get(entity) ?? [];
   const options: StateMachineOptions = {
     prefix: "log:",
-    appliedIndex: (entity) => of(entity).length,
+    appliedIndex: (entity) => ({ index: of(entity).length, logId: 0 }),
     apply: (entity, _index, entry) => rows.set(entity, [...of(entity), text(entry)]),
     snapshot: (entity) => of(entity).join(),
     restore: (entity, _index, snapshot) => rows.set(entity, text(snapshot).split(",")),

@@ -17,7 +17,7 @@ async function pagesOf(nodes: readonly PlogNode[], options: NodeRangeOptions): P
   do {
     const wanted: NodeRangeOptions = { ...options, cursor };
     const page = (nodes[pages.length % nodes.length] as PlogNode).range(wanted);
-    pages.push((await page.toArray()).map(({ key, value }) => text(options.values === false ? key : value)));
+    pages.push((await page.toArray()).map(({ key, value }) => text(value ?? key)));
     ({ cursor } = page);
   } while (cursor !== null);
   return pages;

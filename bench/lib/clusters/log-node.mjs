@@ -64,8 +64,8 @@ const TASKS = {
     const applied = new Map();
     let [machine, writes] = [null, 0];
     await new Promise((resolve, onError) => {
-      const apply = (entity, index) => {
-        applied.set(entity, index);
+      const apply = (entity, index, _entry, logId) => {
+        applied.set(entity, { index, logId });
         if (++writes === total) resolve();
       };
       machine = node.logs.stateMachine({

@@ -21,7 +21,7 @@ export interface NodeExpiry {
 
 export interface SetOptions extends NodeExpiry {
   /** Sets the value only if the key is absent, or only if it is present. */
-  readonly when?: "absent" | "present";
+  readonly when?: "absent" | "present" | undefined;
 }
 
 /** The argument of `expire`: a duration, a time in ms since 1970, or null for never. */

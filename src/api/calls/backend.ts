@@ -21,6 +21,7 @@ import type { Unproven } from "../../values/structures/log-batch.ts";
 import type { Attempt, AttemptResult, Withdrawal } from "./lock-steps.ts";
 import type { ExpiresAt, NodeExpiry, SetOptions } from "./arguments.ts";
 import type { BatchExtras, NodeBatchOperation, WrittenBatch } from "./batch.ts";
+import type { TrimOptions } from "./logs/types.ts";
 import type { NodeStatus } from "./status.ts";
 import type { Versioned } from "./versioned.ts";
 
@@ -53,12 +54,16 @@ export interface KeyRequests {
   "logs.append"(key: Key, append: Append): Appended;
 }
 
-export interface Requests extends KeyRequests {
+/** The requests of a transaction. There, a batch waits for the commit, and returns null. */
+export interface RunRequests extends KeyRequests {
   batch(
     operations: readonly NodeBatchOperation[],
     withVersions: boolean,
     extras?: BatchExtras,
   ): WrittenBatch | Unproven | null;
+}
+
+export interface Requests extends RunRequests {
   waitForChange(key: Key, version: number, signal: AbortSignal | undefined): Versioned | null;
   keys(prefix: Key, cursor: number): KeyPage;
   /** Deletes in several steps, and counts the keys that existed. Null: the fence has stopped it. */
@@ -66,6 +71,7 @@ export interface Requests extends KeyRequests {
   /** The requests of watches wait for the start of a node without a limit, and `close` does not wait for them. */
   "watch.list"(query: PageQuery): RangePage;
   "watch.read"(keys: readonly Key[], mayHaveExpired: boolean): readonly Loaded[];
+  "logs.trim"(key: Key, options: TrimOptions): number;
   "logs.read"(key: Key, from: number, count: number): LogPage;
   "logs.checkpoint"(key: Key, snapshot: Snapshot, keep: number): Checkpointed;
   "logs.snapshot"(key: Key): Snapshot | null;
@@ -110,7 +116,13 @@ export interface Committed<Result> {
  * One run of a transaction. Unless it rejects, it must not end before its requests have. `loadedBytes` counts the stored values that
  * this process has loaded for it.
  */
-export type RunBody<Result> = (ask: Ask<KeyRequests>, loadedBytes: () => number) => Promise<Result>;
+export type RunBody<Result> = (ask: Ask<RunRequests>, loadedBytes: () => number) => Promise<Result>;
+
+/** Each of these ends a wait of the transaction with BUSY. Neither ends a commit that is under way. */
+export interface TransactionLimits {
+  readonly timeoutMs: number | undefined;
+  readonly signal: AbortSignal | undefined;
+}
 
 export interface Backend {
   readonly clock: Clock;
@@ -130,7 +142,7 @@ export interface Backend {
   maxValueBytes(): number;
   /** Parts whose requests each go to a node that holds all their keys, as far as the backend can choose one. */
   splitByNodes(keys: readonly Key[]): readonly (readonly Key[])[];
-  transaction<Result>(body: RunBody<Result>, timeoutMs: number | undefined): Promise<Committed<Result>>;
+  transaction<Result>(body: RunBody<Result>, limits: TransactionLimits): Promise<Committed<Result>>;
   /** Runs all tries of a batch with a request id. `close` gives them as much time as a transaction. Throws after `close`. */
   tries<Result>(run: () => Promise<Result>): Promise<Result>;
   /** Until the result is called, it reports at least the changes under the prefixes of `want`. A gap follows each that it misses. */

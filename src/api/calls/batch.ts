@@ -6,10 +6,20 @@ import type { Overwrites } from "../../executor/call.ts";
 import type { Bytes } from "../../callers/bytes.ts";
 import { isOverwrite } from "../../paxos/outline.ts";
 import { NO_EXPIRY, type SetOperation } from "../../values/operation.ts";
-import { putOf, type WriteBatch, writeOfPut, type WriteType } from "../../values/write-batch.ts";
-import { type Proof, wordsOfAppend } from "../../values/structures/log-batch.ts";
-import { checkedAppend, repeatedIdError, requestName } from "./logs/arguments.ts";
-import type { AppendOptions } from "./logs/types.ts";
+import {
+  ANY_VERSION,
+  type Premises,
+  putOf,
+  type WriteBatch,
+  writeOfPut,
+  type WriteType,
+} from "../../values/write-batch.ts";
+import { appendOf, type Proof, type Request, wordsOfAppend } from "../../values/structures/log-batch.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import { describeCall, namedError } from "../errors.ts";
+import { checkBatchSize } from "./batch-size.ts";
+import { checkedAppend, repeatedIdError, requestName, wordsOfTrim } from "./logs/arguments.ts";
+import type { AppendOptions, TrimOptions } from "./logs/types.ts";
 import {
   deltaOf,
   type Expiry,
@@ -25,9 +35,10 @@ import {
 import { type Fields, pairsOf, spanOf, textOf } from "./structures/common.ts";
 import { checkScore } from "./structures/sorted-set.ts";
 
-/** An operation on a whole key. A `check` holds if the key has this version before the batch; 0 = the key is absent. */
+/** An operation on a whole key. A `check` holds if the key has this version before the batch; 0 = the key is absent. With `exists`, any version will do. */
 export type KeyOperation<Name = Bytes, Value = Bytes> = { readonly key: Name } & (
-  | { readonly type: "check"; readonly version: number }
+  | { readonly type: "check"; readonly version: number; readonly exists?: undefined }
+  | { readonly type: "check"; readonly exists: boolean; readonly version?: undefined }
   | ({ readonly type: "put"; readonly value: Value } & NodeExpiry)
   | { readonly type: "delete" }
 );
@@ -56,16 +67,19 @@ export type PartOperation<Name = Bytes> = { readonly key: Name } & (
   | { readonly type: "stream.trim"; readonly maxLength: number }
   /** If the log knows the `requestId`, the whole batch is skipped. `expectedIndex` is a condition of the batch. */
   | ({ readonly type: "logs.append"; readonly value: Bytes } & AppendOptions)
+  | ({ readonly type: "logs.trim" } & TrimOptions)
 );
 
 /** One operation of {@link PlogDatabase.batch}. */
 export type NodeBatchOperation = KeyOperation | Fence | PartOperation;
 
-/** The further arguments of the request. A node of the previous release refuses one that has them. */
+/** The further arguments of the request. */
 export interface BatchExtras {
   readonly results: boolean;
   /** Of a batch with a request id. */
   readonly proof?: Proof | undefined;
+  /** A node of the previous release refuses this field. */
+  readonly orThrow?: boolean | undefined;
 }
 
 export interface WrittenBatch {
@@ -81,7 +95,7 @@ export interface WrittenBatch {
 const TYPES: Readonly<
   Record<NodeBatchOperation["type"], { readonly command: string; readonly fields: readonly string[] }>
 > = {
-  check: { command: "exists", fields: ["version"] },
+  check: { command: "exists", fields: ["version", "exists"] },
   fence: { command: "get", fields: ["token"] },
   put: { command: "set", fields: ["value", "ttlMs", "expiresAtMs"] },
   delete: { command: "del", fields: [] },
@@ -102,7 +116,8 @@ const TYPES: Readonly<
   "sortedSet.trim": { command: "zremrangebyrank", fields: ["start", "end"] },
   "stream.add": { command: "xadd", fields: ["fields"] },
   "stream.trim": { command: "xtrim", fields: ["maxLength"] },
-  "logs.append": { command: "xadd", fields: ["value", "requestId", "after", "expectedIndex"] },
+  "logs.append": { command: "xadd", fields: ["value", "requestId", "after", "expectedIndex", "maxLength"] },
+  "logs.trim": { command: "xtrim", fields: ["upTo", "maxLength"] },
 };
 
 /** After these writes, the key holds a string. */
@@ -113,6 +128,7 @@ interface OtherWrite {
   readonly words: readonly string[];
 }
 
+const DELETE: OtherWrite = { kind: "delete", words: [] };
 const SHOW_VERSION: OtherWrite = { kind: "version", words: [] };
 
 export interface VersionsOptions {
@@ -132,6 +148,10 @@ export class CheckedBatch {
   readonly keys: Key[] = [];
   readonly writes: (SetOperation | OtherWrite)[] = [];
   bytes = 0;
+  /** It trims a log. */
+  trims = false;
+  /** Makes it the commit of a transaction. */
+  premises: Premises | undefined;
   /** The writes whose expiry times are set when the batch has its turn, by their indexes. */
   readonly #timed: [at: number, expiry: Expiry][] = [];
   /** Null: it appends to no log. Otherwise each request id, with its key. */
@@ -143,11 +163,55 @@ export class CheckedBatch {
     this.#extras = extras;
   }
 
-  add(operation: NodeBatchOperation, maxValueBytes: number, showsVersion: boolean): void {
+  /** Throws for a wrong operation, and names it. */
+  static of(
+    operations: readonly NodeBatchOperation[],
+    maxValueBytes: number,
+    { versions = false, extras }: { readonly versions?: boolean; readonly extras?: BatchExtras | undefined } = {},
+  ): CheckedBatch {
+    checkBatchSize(operations);
+    const batch = new CheckedBatch(extras);
+    let at = 0;
+    try {
+      for (const operation of operations) {
+        batch.#add(operation, maxValueBytes, versions);
+        at++;
+      }
+    } catch (error) {
+      throw wrongOperation(error, operations, at);
+    }
+    return batch;
+  }
+
+  /** A null value deletes the key. */
+  addValue(key: Key, value: Uint8Array | null, expiry: Expiry | null): void {
+    this.#addWrite(key, value === null ? DELETE : putOf(value, NO_EXPIRY), expiry);
+    this.bytes += key.length + (value?.length ?? 0);
+  }
+
+  addAll(other: CheckedBatch): void {
+    for (const [at, expiry] of other.#timed) this.#timed.push([this.writes.length + at, expiry]);
+    for (const check of other.checks) this.checks.push(check);
+    for (const key of other.keys) this.keys.push(key);
+    for (const write of other.writes) this.writes.push(write);
+    this.bytes += other.bytes;
+  }
+
+  /** Its appends with a request id. */
+  requests(): Request[] {
+    if (this.#requests === null || this.#requests.size === 0) return [];
+    return this.writes.flatMap((write, at): Request[] =>
+      write.kind === "logs.append" && write.words[1] !== ""
+        ? [[this.keys[at] as Key, appendOf(write.words.with(0, ""))]]
+        : [],
+    );
+  }
+
+  #add(operation: NodeBatchOperation, maxValueBytes: number, showsVersion: boolean): void {
     checkFields(operation);
     const key = keyOf(operation.key);
     this.bytes += key.length + operation.type.length;
-    if (operation.type === "check") this.checks.push([key, versionOf(operation.version)]);
+    if (operation.type === "check") this.checks.push([key, wantedVersion(operation)]);
     else if (operation.type === "put") {
       const value = valueOf(operation.value, maxValueBytes);
       const expires = operation.ttlMs !== undefined || operation.expiresAtMs !== undefined;
@@ -156,6 +220,7 @@ export class CheckedBatch {
     } else {
       const words = wordsOf(operation, maxValueBytes);
       if (operation.type === "logs.append") this.#noteAppend(key, operation.requestId, showsVersion);
+      this.trims ||= trimsLog(operation);
       const expiry = operation.type === "expire" ? expiryIn(operation) : null;
       this.#addWrite(key, { kind: operation.type, words }, expiry);
       for (const word of words) this.bytes += word.length;
@@ -190,7 +255,9 @@ export class CheckedBatch {
   /** Null unless it consists of puts that need nothing of the old values. */
   overwrites(): Overwrites<true> | null {
     const { checks, keys, writes } = this;
-    if (checks.length > 0 || !writes.every((write) => write.kind === "set")) return null;
+    if (checks.length > 0 || (this.premises?.reads.length ?? 0) + (this.premises?.requests.length ?? 0) > 0)
+      return null;
+    if (!writes.every((write) => write.kind === "set")) return null;
     return writes.every(isOverwrite) ? { keys, steps: writes, resultOf: () => true } : null;
   }
 
@@ -201,7 +268,10 @@ export class CheckedBatch {
       const key = this.keys[at] as Key;
       return write.kind === "set" ? writeOfPut(key, write) : [write.kind, key, write.words];
     });
-    const { results: showsNumbers = false, proof } = this.#extras ?? {};
+    const { results: showsNumbers = false, proof, orThrow = false } = this.#extras ?? {};
+    const { checks, premises } = this;
+    if (premises !== undefined || orThrow || checks.some(([, version]) => version === ANY_VERSION))
+      return (this.#packed = { tests: checks, premises, writes, showsNumbers, proof });
     return (this.#packed =
       showsNumbers || this.#requests !== null
         ? { conditions: this.checks, writes, showsNumbers, proof }
@@ -212,6 +282,25 @@ export class CheckedBatch {
   strings(): readonly Key[] {
     return this.keys.filter((_, at) => STORING.includes(this.writes[at]?.kind));
   }
+}
+
+export function trimsLog(operation: NodeBatchOperation): boolean {
+  return operation.type === "logs.trim" || (operation.type === "logs.append" && operation.maxLength !== undefined);
+}
+
+function wantedVersion({ version, exists }: Extract<KeyOperation, { type: "check" }>): number {
+  if (exists === undefined) return versionOf(version);
+  if (version !== undefined) throw new TypeError("a check takes either `version` or `exists`");
+  return flagOf("exists", exists) ? ANY_VERSION : 0;
+}
+
+/** Names the operation whose check has thrown `error`. */
+function wrongOperation(error: unknown, operations: readonly NodeBatchOperation[], at: number): unknown {
+  const { type, key }: { type?: unknown; key?: unknown } = operations[at] ?? {};
+  const name = typeof key === "string" || key instanceof Uint8Array ? key : undefined;
+  if (error instanceof PlogError) return namedError(error, String(type), name);
+  if (error instanceof Error) error.message += ` (${describeCall(`operations[${at}]`, name)})`;
+  return error;
 }
 
 function expiryIn({ type: _type, key: _key, ...when }: Extract<PartOperation, { type: "expire" }>): Expiry {
@@ -280,6 +369,8 @@ function wordsOf(operation: Exclude<NodeBatchOperation, { type: "check" | "put" 
       return [textOf(operation.member), String(operation.score)];
     case "logs.append":
       return wordsOfAppend(checkedAppend(operation.value, operation, maxValueBytes));
+    case "logs.trim":
+      return wordsOfTrim(operation);
     case "stream.add": {
       const words = pairsOf(operation.fields).flat();
       if (words.length === 0) throw invalid("an entry has at least one field");

@@ -19,16 +19,18 @@ export interface BatchOptions {
   readonly versions?: boolean | undefined;
   /** Returns the indexes of appends, and the sums of increments. */
   readonly results?: boolean | undefined;
+  /** If a condition does not hold, the call rejects with CHECK_FAILED, which names it. */
+  readonly orThrow?: boolean | undefined;
 }
 
-/** The index of an append, or the sum of an increment. Null: the operation has no result, or a known `requestId` has skipped it. */
+/** The index of an append, the sum of an increment, or the count of a trim. Null: the operation has no result, or a known `requestId` has skipped it. */
 export type BatchResult<Operation> = Operation extends { readonly type: "logs.append" }
   ? Operation extends { readonly requestId: string }
     ? number
     : number | null
   : Operation extends { readonly type: "increment" | "hash.increment" }
     ? bigint | null
-    : Operation extends { readonly type: "sortedSet.increment" }
+    : Operation extends { readonly type: "sortedSet.increment" | "logs.trim" }
       ? number | null
       : null;
 
@@ -40,7 +42,7 @@ export type BatchResults<Operations extends readonly unknown[]> = {
 export type Shown = "nothing" | "versions" | "results";
 
 export function shownBy(options: BatchOptions | undefined): Shown {
-  refuseUnknownOptions("batch", options ?? {}, { versions: true, results: true });
+  refuseUnknownOptions("batch", options ?? {}, { versions: true, results: true, orThrow: true });
   const results = flagOf("results", options?.results);
   if (!flagOf("versions", options?.versions)) return results ? "results" : "nothing";
   if (results) throw new TypeError("a batch returns `versions` or `results`, but not both");
@@ -55,6 +57,7 @@ export function sendBatch(
   backend: Pick<Backend, "nowMs" | "tries">,
   operations: readonly NodeBatchOperation[],
   shown: Shown,
+  { orThrow }: BatchOptions = {},
 ): Promise<WrittenBatch | null> {
   checkBatchSize(operations);
   const isRepeatable = operations.some(hasRequestId);
@@ -62,10 +65,11 @@ export function sendBatch(
   const versions = shown === "versions";
   const results = shown === "results";
   let proof: Proof | undefined = isRepeatable ? { sinceMs: timeBefore(backend) } : undefined;
-  // By the further argument, a client knows which batches a node of 0.10.0 cannot take.
-  const hasExtras = results || operations.some(isAppend);
+  const naming = flagOf("orThrow", orThrow) && { orThrow };
   const send = (): Promise<Answer> =>
-    hasExtras ? ask("batch", sent, versions, { results, proof }) : ask("batch", sent, versions);
+    results || isRepeatable || naming
+      ? ask("batch", sent, versions, { results, proof, ...naming })
+      : ask("batch", sent, versions);
   const run = async (): Promise<WrittenBatch | null> => {
     for (let left = MOST_PROOFS; left > 0; left--) {
       let answer: Answer;
@@ -115,16 +119,12 @@ function isUnknown(error: unknown): error is PlogError {
   return error instanceof PlogError && error.outcome === "unknown";
 }
 
-function isAppend(operation: NodeBatchOperation): operation is Extract<NodeBatchOperation, { type: "logs.append" }> {
-  return isOptions(operation) && operation.type === "logs.append";
-}
-
 function hasRequestId(operation: NodeBatchOperation): boolean {
-  return isAppend(operation) && operation.requestId !== undefined;
+  return isOptions(operation) && operation.type === "logs.append" && operation.requestId !== undefined;
 }
 
 /** The caller may change its objects and buffers before a repetition. A wrong operation stays wrong, and its node says why. */
-function snapshotOf(operation: NodeBatchOperation): NodeBatchOperation {
+export function snapshotOf(operation: NodeBatchOperation): NodeBatchOperation {
   if (!isOptions(operation)) return operation;
   const own: Record<string, unknown> = { ...operation };
   for (const name of Object.keys(own)) if (typeof own[name] === "object") own[name] = deepCopyOf(own[name], 2);

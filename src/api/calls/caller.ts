@@ -7,7 +7,7 @@ import type { Bytes } from "../../callers/bytes.ts";
 import { type ArgumentCounts, refuseSurplusArguments, takenArguments } from "../../callers/no-options.ts";
 import { namedError } from "../errors.ts";
 import { MAX_KEY_BYTES } from "./arguments.ts";
-import type { Ask, KeyRequests } from "./backend.ts";
+import type { Ask, RunRequests } from "./backend.ts";
 import { readWithSignal } from "./signals.ts";
 
 /** What the subscribers of `tracingChannel("plogdb")` get for each call. */
@@ -22,7 +22,7 @@ export interface CallTrace {
 
 /** The program itself, or one run of a transaction. */
 export interface Caller {
-  readonly ask: Ask<KeyRequests>;
+  readonly ask: Ask<RunRequests>;
   /** `run` never throws, but rejects. */
   call<Result>(operation: string, key: Bytes | undefined, run: () => Promise<Result>): Promise<Result>;
   /** Only a run has it: `call` without a span, for a call that makes another one. */

@@ -177,7 +177,16 @@ export class KeyCalls<Written = number | null | boolean> {
   }
 
   /**
-   * Returns the new version. Null: the condition did not hold. A transaction returns true or false.
+   * Returns the new version. A transaction returns true, without a round trip.
+   *
+   * @example
+   * ```js
+   * await node.set("session", "ann", { ttlMs: 300_000 }); // => 1
+   * ```
+   */
+  set(key: Bytes, value: Bytes, options?: NodeExpiry & { readonly when?: undefined }): Promise<NonNullable<Written>>;
+  /**
+   * The same with a condition. Null, and in a transaction false: it did not hold.
    *
    * @example
    * ```js
@@ -185,6 +194,7 @@ export class KeyCalls<Written = number | null | boolean> {
    * await node.set("lock", "bob", { when: "absent" }); // => null
    * ```
    */
+  set(key: Bytes, value: Bytes, options?: SetOptions): Promise<Written>;
   async set(key: Bytes, value: Bytes, options?: SetOptions): Promise<Written> {
     const inner = keyOf(key);
     const version = await this.#caller.ask("set", inner, value, options);
@@ -239,8 +249,7 @@ export class KeyCalls<Written = number | null | boolean> {
   }
 
   /**
-   * Appends to the value and returns the new length. It can grow to 512 MiB. Beyond `storage.maxValue`, or after a
-   * Redis client has changed a part of a long value, await the call before the next write of the key.
+   * Appends to the value and returns the new length. It can grow to 512 MiB.
    *
    * @example
    * ```js

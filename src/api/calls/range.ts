@@ -16,9 +16,14 @@ export interface NodeRangeOptions extends RangeOptions, ReadOptions {
 }
 
 /** What a range with these options yields. */
-export type NodeEntry<Options = unknown, Name = Buffer, Value = Buffer> = Options extends {
-  readonly values: false;
-}
+export type NodeEntry<Options = unknown, Name = Buffer, Value = Buffer> = EntryWith<
+  "values" extends keyof Options ? Options["values"] : true,
+  Name,
+  Value
+>;
+
+/** @inline */
+type EntryWith<Values, Name, Value> = Values extends false
   ? { readonly key: Name; readonly value: undefined }
   : { readonly key: Name } & Versioned<Value>;
 

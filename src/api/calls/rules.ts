@@ -117,7 +117,7 @@ export const RULES: { readonly [Name in RequestName]: Rule<Parameters<Requests[N
     shape: z.tuple([
       z.array(z.unknown()),
       z.boolean(),
-      z.strictObject({ results: z.boolean(), proof: proof.optional() }).optional(),
+      z.strictObject({ results: z.boolean(), proof: proof.optional(), orThrow: z.boolean().optional() }).optional(),
     ]),
     writes: () => true,
     key: ([[first]]) => keyOfOperation(first),
@@ -166,7 +166,13 @@ export const RULES: { readonly [Name in RequestName]: Rule<Parameters<Requests[N
       requestId: bytes.refine(({ length }) => length > 0 && length <= MAX_REQUEST_ID_BYTES).optional(),
       after: whole.optional(),
       expectedIndex: whole.min(1).optional(),
+      maxLength: whole.min(1).optional(),
     }),
+  ),
+  "logs.trim": onKey(
+    "write",
+    ["xtrim"],
+    z.union([z.strictObject({ upTo: whole }), z.strictObject({ maxLength: whole })]),
   ),
   "logs.read": onKey("read", ["xrange"], z.int().min(1), whole.max(MAX_PAGE_ENTRIES)),
   "logs.checkpoint": onKey("write", ["xtrim"], z.strictObject({ logId: whole, index: whole.min(1), bytes }), whole),

@@ -1,14 +1,15 @@
-/** What the function of a transaction can do. transactions.ts runs it, and node/transact.ts commits it. */
+/** What the function of a transaction can do. transactions.ts runs it, and node/transactions/run.ts commits it. */
 import type { OnlyKnown } from "../../config/known-options.ts";
-import { refuseSurplusArguments } from "../../callers/no-options.ts";
+import { checkArray } from "./arguments.ts";
+import type { NodeBatchOperation } from "./batch.ts";
 import { entryOf, type NodeEntry, type NodeRange, type NodeRangeOptions, rangeOf } from "./range.ts";
 import { TransactionLogs } from "./logs/transaction-logs.ts";
-import type { Caller } from "./caller.ts";
+import { asCalls, type Caller } from "./caller.ts";
 import { KeyCalls } from "./key-calls.ts";
 import { sourceIn } from "./transaction-range.ts";
 
 export interface NodeTransactionOptions {
-  /** After this time no further run begins, and the transaction rejects with BUSY. Default: 10,000. */
+  /** After this time it stops waiting for other writers, begins no further run, and rejects with BUSY. Default: 10,000. */
   readonly timeoutMs?: number | undefined;
   /** Rejects the call with the signal's reason, and nothing is written. A commit that is under way gets its usual outcome instead. */
   readonly signal?: AbortSignal | undefined;
@@ -26,6 +27,26 @@ export class NodeTransaction extends KeyCalls<boolean> {
   }
 
   /**
+   * Applies operations of {@link PlogDatabase.batch} at the commit, after the other writes. They cost no round trip and cause no
+   * conflict, so use them for hot keys. A later call that reads one of their keys is INVALID. If a check or fence does not hold,
+   * the transaction rejects with CHECK_FAILED, and with REPEATED if a log knows a `requestId`.
+   *
+   * @example
+   * ```js
+   * await node.transaction(async (tx) => {
+   *   if (await tx.has("like/7/ann")) return;
+   *   await tx.set("like/7/ann", "");
+   *   await tx.batch([{ type: "increment", key: "likes/7" }, { type: "logs.append", key: "events", value: "ann likes 7" }]);
+   * });
+   * String(await node.get("likes/7")); // => "1"
+   * ```
+   */
+  async batch(operations: readonly NodeBatchOperation[]): Promise<void> {
+    checkArray("operations", operations);
+    await KeyCalls.callerOf(this).ask("batch", operations, false);
+  }
+
+  /**
    * Like {@link PlogDatabase.range}, with the writes that the transaction has made before this call. The transaction commits only
    * if the part that it has read is unchanged: no key there was created, deleted or given another value. With a `limit`, that part
    * ends at the last entry.
@@ -40,7 +61,7 @@ export class NodeTransaction extends KeyCalls<boolean> {
    * await node.transaction(enter); // => false
    * ```
    */
-  range<const Options extends NodeRangeOptions>(
+  range<const Options extends NodeRangeOptions = { readonly values: true }>(
     options?: OnlyKnown<Options, NodeRangeOptions>,
   ): NodeRange<NodeEntry<Options>>;
   range(options: NodeRangeOptions = {}): NodeRange<unknown> {
@@ -48,4 +69,4 @@ export class NodeTransaction extends KeyCalls<boolean> {
   }
 }
 
-refuseSurplusArguments<Omit<NodeTransaction, keyof KeyCalls>>(NodeTransaction.prototype, { range: 1 });
+asCalls<NodeTransaction, KeyCalls>(NodeTransaction.prototype, KeyCalls.callerOf, { batch: 1, range: 1 });

@@ -11,14 +11,14 @@ import { nextTurn } from "../../services/common/timers.ts";
 import { describeCall, namedError, ownError, shownName } from "../errors.ts";
 import { invalid } from "./arguments.ts";
 import { NodeTransaction } from "./transaction.ts";
-import type { Ask, Backend, Committed, KeyRequests, RunBody } from "./backend.ts";
+import type { Ask, Backend, Committed, RunRequests, RunBody } from "./backend.ts";
 import { type Caller, isTraced, traced, tracedCall } from "./caller.ts";
 import { keysOf, type RequestName, ruleOf } from "./rules.ts";
 import { throwIfAborted, unlessAborted } from "./signals.ts";
 
 export type Body<Result> = (transaction: NodeTransaction) => Promise<Result> | Result;
 
-/** Following the async context slows all promises of the process. Claims (C11) make a third run rare. */
+/** Following the async context slows all promises of the process. Turns make a third run rare (C58). */
 const FIRST_WATCHED_RUN = 3;
 const MOST_SPOILED_RUNS = 8;
 
@@ -48,7 +48,7 @@ export async function runTransaction<Result>(
   const outer = watchedRuns > 0 ? outsideWrites.getStore() : undefined;
   let runs = 0;
   let mistake: PlogError | null = null;
-  const runOnce = async (ask: Ask<KeyRequests>): Promise<Result> => {
+  const runOnce = async (ask: Ask<RunRequests>): Promise<Result> => {
     if (mistake !== null && runs >= MOST_SPOILED_RUNS) throw mistake;
     const run = new Run(backend, ask, outer, ++runs);
     const end = (): Promise<Result> =>
@@ -65,16 +65,18 @@ export async function runTransaction<Result>(
     }
   };
   const begin = (run: RunBody<Result>): Promise<Committed<Result>> =>
-    backend.transaction(run, timeoutMs).catch((error: unknown) => {
-      throw error instanceof PlogError && error.retryable ? (mistake ?? error) : error;
+    backend.transaction(run, { timeoutMs, signal }).catch((error: unknown) => {
+      if (!(error instanceof PlogError && error.retryable)) throw error;
+      throwIfAborted(signal);
+      throw mistake ?? error;
     });
   return signal === undefined ? begin(runOnce) : untilCommit(signal, runOnce, begin);
 }
 
-/** An abort rejects at once, unless the last run has returned and may be committing. No run returns after an abort. */
+/** An abort rejects at once, unless the last run has returned and may be committing: then the backend decides. No run returns after an abort. */
 function untilCommit<Result>(
   signal: AbortSignal,
-  runOnce: (ask: Ask<KeyRequests>) => Promise<Result>,
+  runOnce: (ask: Ask<RunRequests>) => Promise<Result>,
   begin: (run: RunBody<Result>) => Promise<Committed<Result>>,
 ): Promise<Committed<Result>> {
   let mayCommit = false;
@@ -178,7 +180,7 @@ class CallPromise<T> extends Promise<T> {
 
 class Run implements Caller, CallEnds {
   readonly #backend: Backend;
-  readonly #ask: Ask<KeyRequests>;
+  readonly #ask: Ask<RunRequests>;
   readonly #outer: Set<Key> | undefined;
   readonly #number: number;
   /** Only a watched run fills these two. */
@@ -190,17 +192,17 @@ class Run implements Caller, CallEnds {
   readonly #failures: Failure[] = [];
   #state: "running" | "returned" | "over" = "running";
 
-  constructor(backend: Backend, ask: Ask<KeyRequests>, outer: Set<Key> | undefined, number: number) {
+  constructor(backend: Backend, ask: Ask<RunRequests>, outer: Set<Key> | undefined, number: number) {
     this.#number = number;
     this.#backend = backend;
     this.#ask = ask;
     this.#outer = outer;
   }
 
-  readonly ask: Ask<KeyRequests> = (name, ...values) => {
+  readonly ask: Ask<RunRequests> = (name, ...values) => {
     if (this.#state === "over") return Promise.reject(invalid("the transaction has ended"));
     if (watchedRuns > 0) {
-      for (const [, on] of ruleOf(name).needs(values)) {
+      for (const [, on] of name === "batch" ? [] : ruleOf(name).needs(values)) {
         if (typeof on === "string") this.#keys.add(on);
         else if (on !== null) this.#spans.push(on);
       }

@@ -1,12 +1,22 @@
 /** The calls on keys under one prefix, with values of one type. A view has them on its node or client, and in a transaction. */
 import { PlogError } from "../../base/plog-error.ts";
 import type { Bytes } from "../../callers/bytes.ts";
-import { callersContext } from "../../callers/context.ts";
+import { callersContext, copied } from "../../callers/context.ts";
 import { takenArguments } from "../../callers/no-options.ts";
 import type { OnlyKnown } from "../../config/known-options.ts";
 import type { ShownKind as Kind } from "../../values/content.ts";
 import { checkArray, type ExpiresAt, keyOf, type NodeExpiry, type SetOptions } from "./arguments.ts";
-import { type VersionsOptions, wantsVersions } from "./batch.ts";
+import {
+  commandOfOperation,
+  type Fence,
+  type KeyOperation,
+  type NodeBatchOperation,
+  type PartOperation,
+  type VersionsOptions,
+  wantsVersions,
+} from "./batch.ts";
+import { TransactionLogs } from "./logs/transaction-logs.ts";
+import { NodeTransaction } from "./transaction.ts";
 import { type Encoding, TEXT } from "./encodings.ts";
 import { type NodeEntry, type NodeRange, type NodeRangeOptions, rangeOf, type RangeSource } from "./range.ts";
 import type { NodeHash } from "./structures/hash.ts";
@@ -15,10 +25,21 @@ import type { NodeSet } from "./structures/set.ts";
 import type { NodeSortedSet } from "./structures/sorted-set.ts";
 import type { NodeStream } from "./structures/stream.ts";
 import type { Versioned } from "./versioned.ts";
-import { asCalls, type Caller } from "./caller.ts";
+import { asCalls, type Caller, withArguments } from "./caller.ts";
 import type { ReadArgument, ReadOptions } from "./signals.ts";
 import { KEY_CALLS, KeyCalls } from "./key-calls.ts";
 import { sourceIn } from "./transaction-range.ts";
+
+const WHOLE: unique symbol = Symbol("an operation with its whole key");
+
+/** What `operation` of a view returns. Every batch takes it as it is, also that of another view. */
+export type WholeOperation = NodeBatchOperation & { readonly [WHOLE]: true };
+
+/** An operation of a batch, on a key of a view. The `fence` of a lock has its whole key as bytes, and is passed on as it is. */
+export type ViewOperation<Value> = KeyOperation<string, Value> | PartOperation<string> | Fence | WholeOperation;
+
+/** The transaction behind that of a view. */
+const transactions = new WeakMap<object, NodeTransaction>();
 
 /** Converts between the keys and values of a view and those of the cluster. @internal */
 export class ViewNames<Value> {
@@ -37,6 +58,21 @@ export class ViewNames<Value> {
   whole(key: string): string {
     if (typeof key === "string") return this.prefix + key;
     throw new TypeError(`a key of a view is text, not ${typeof key}`);
+  }
+
+  operation(operation: ViewOperation<Value>): WholeOperation {
+    commandOfOperation(operation as NodeBatchOperation); // it checks only the names of the fields
+    if (WHOLE in operation) return operation;
+    if (operation.type === "fence" && typeof operation.key !== "string") return { ...operation, [WHOLE]: true };
+    const key = this.whole(operation.key as string); // bytes were handled above
+    return operation.type === "put"
+      ? { ...operation, key, value: copied(this.encode(operation.value)), [WHOLE]: true }
+      : { ...operation, key, [WHOLE]: true };
+  }
+
+  operations(operations: readonly ViewOperation<Value>[]): WholeOperation[] {
+    checkArray("operations", operations);
+    return Array.from(operations, (operation) => this.operation(operation));
   }
 
   nameOf(bytes: Buffer): string {
@@ -74,6 +110,18 @@ export class ViewNames<Value> {
 
 /** The calls of a transaction on the keys of a view. */
 export interface ViewTransaction<Value> extends ViewCalls<Value, boolean> {
+  /** Appends to the logs of the view with the commit. */
+  readonly logs: TransactionLogs;
+  /**
+   * Applies operations at the commit. See {@link NodeTransaction.batch}.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.transaction((tx) => tx.batch([{ type: "increment", key: "count" }]));
+   * ```
+   */
+  batch(operations: readonly ViewOperation<Value>[]): Promise<void>;
   /**
    * Entries in the order of their keys. See {@link NodeTransaction.range}.
    *
@@ -83,7 +131,7 @@ export interface ViewTransaction<Value> extends ViewCalls<Value, boolean> {
    * await users.transaction((tx) => tx.range({ gte: "7", limit: 20 }).toArray()); // => []
    * ```
    */
-  range<const Options extends NodeRangeOptions>(
+  range<const Options extends NodeRangeOptions = { readonly values: true }>(
     options?: OnlyKnown<Options, NodeRangeOptions>,
   ): NodeRange<NodeEntry<Options, string, Value>>;
 }
@@ -105,16 +153,28 @@ export class ViewCalls<Value, Written> {
   }
 
   /** Its calls count for the transaction, also if they fail before they reach it. Its methods need no `this`. @internal */
-  static within<Value>(tx: KeyCalls<boolean>, names: ViewNames<Value>): ViewTransaction<Value> {
+  static within<Value>(
+    given: NodeTransaction | ViewTransaction<unknown>,
+    names: ViewNames<Value>,
+  ): ViewTransaction<Value> {
+    const tx = given instanceof NodeTransaction ? given : transactions.get(given);
+    if (tx === undefined) throw new TypeError("`in` takes the argument of a transaction's function");
     const caller = KeyCalls.callerOf(tx);
-    const view = new ViewCalls(tx, names, { call: caller.track?.bind(caller) ?? caller.call.bind(caller) });
+    const call = caller.track?.bind(caller) ?? caller.call.bind(caller);
+    const view = new ViewCalls(tx, names, { call });
+    transactions.set(view, tx);
     for (const name of Object.keys(KEY_CALLS))
       Reflect.set(view, name, (Reflect.get(view, name) as () => unknown).bind(view)); // these are its methods
     const range = (...values: unknown[]): NodeRange<unknown> => {
       const [options = {}] = takenArguments("range", values, 1);
       return names.range(sourceIn(KeyCalls.callerOf(tx)), options as NodeRangeOptions); // it checks them
     };
-    return Object.assign(view, { range: range as ViewTransaction<Value>["range"] }); // the options decide on the entries
+    const batch = (...values: [readonly ViewOperation<Value>[]]): Promise<void> =>
+      call("batch", undefined, () =>
+        withArguments("batch", values, 1, () => Promise.try(() => tx.batch(names.operations(values[0])))),
+      );
+    const logs = new TransactionLogs(caller, names.prefix);
+    return Object.assign(view, { logs, batch, range: range as ViewTransaction<Value>["range"] }); // the options decide on the entries
   }
 
   /** @internal */
@@ -201,7 +261,17 @@ export class ViewCalls<Value, Written> {
   }
 
   /**
-   * Returns the new version. Null: the condition did not hold.
+   * Returns the new version.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.set("7", { name: "ann" }); // => 1
+   * ```
+   */
+  set(key: string, value: Value, options?: NodeExpiry & { readonly when?: undefined }): Promise<NonNullable<Written>>;
+  /**
+   * The same with a condition. Null: it did not hold.
    *
    * @example
    * ```js
@@ -209,6 +279,7 @@ export class ViewCalls<Value, Written> {
    * await users.set("7", { name: "ann" }, { when: "absent" }); // => 1
    * ```
    */
+  set(key: string, value: Value, options?: SetOptions): Promise<Written>;
   async set(key: string, value: Value, options?: SetOptions): Promise<Written> {
     return this.#keys.set(this.#names.whole(key), this.#names.encode(value), options);
   }

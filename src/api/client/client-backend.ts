@@ -4,7 +4,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { Key } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import { sleep, waitUntil } from "../../services/common/timers.ts";
-import type { Ask, Backend, Committed, Requests, RunBody } from "../calls/backend.ts";
+import type { Ask, Backend, Committed, Requests, RunBody, TransactionLimits } from "../calls/backend.ts";
 import type { PrefixReceiver } from "../calls/prefix-watches.ts";
 import { ruleOf } from "../calls/rules.ts";
 import { Changes } from "./changes.ts";
@@ -103,9 +103,9 @@ export class ClientBackend implements Backend {
     }
   }
 
-  transaction<Result>(body: RunBody<Result>, timeoutMs: number | undefined): Promise<Committed<Result>> {
+  transaction<Result>(body: RunBody<Result>, limits: TransactionLimits): Promise<Committed<Result>> {
     if (this.closed.aborted) throw closedError("not-applied");
-    return this.#transactions.run(body, timeoutMs);
+    return this.#transactions.run(body, limits);
   }
 
   tries<Result>(run: () => Promise<Result>): Promise<Result> {

@@ -19,7 +19,7 @@ import {
   REPLY_HEAD,
   REQUEST_HEAD,
 } from "./protocol.ts";
-import { Decoder, Encoder } from "./values.ts";
+import { Decoder, Encoder } from "../calls/values.ts";
 
 export const BEAT_MS = 250;
 /** An idle connection asks for the state of its node after so many beats. */

@@ -10,8 +10,9 @@ import { type RequestName, ruleOf } from "../calls/rules.ts";
 import { checkCallLimits } from "./call-limits.ts";
 import { type Connection, type Exchange, lostError } from "./connection.ts";
 import type { Nodes } from "./nodes.ts";
-import { appendsNeedUpgrade, type Flow, flowOf, REQUEST_HEAD } from "./protocol.ts";
-import { Encoder } from "./values.ts";
+import { type Flow, flowOf, REQUEST_HEAD } from "./protocol.ts";
+import { isOlder, upgradeErrorOf } from "./upgrades.ts";
+import { Decoder, Encoder } from "../calls/values.ts";
 
 /** What an unanswered request takes besides its bytes. */
 const CALL_BYTES = 2048;
@@ -55,8 +56,6 @@ class Call implements Exchange {
   lostTick: number | null = null;
   /** It is not sent while this returns true. */
   isHeld: (() => boolean) | null = null;
-  /** A node of 0.10.0 only answers that it does not understand it. */
-  needsUpgrade = false;
   /** It was cancelled for this reason. */
   abort: { readonly reason: unknown } | null = null;
   resolve: (result: unknown) => void = ignore;
@@ -83,8 +82,13 @@ class Call implements Exchange {
   }
 
   onError(error: Error): void {
-    const isTooNew = this.needsUpgrade && error instanceof TypeError && this.connection?.state?.lineage === undefined;
-    this.#owner.onFailure(this, isTooNew ? appendsNeedUpgrade() : error, reasonToRepeat(error));
+    const mayBeTooNew = error instanceof TypeError && this.connection !== null && isOlder(this.connection);
+    this.#owner.onFailure(this, (mayBeTooNew && this.#upgradeError()) || error, reasonToRepeat(error));
+  }
+
+  #upgradeError(): PlogError | null {
+    const [, values] = new Decoder(this.bytes, REQUEST_HEAD, "request").decode() as [string, unknown[]]; // as `submit` has encoded it
+    return upgradeErrorOf(this.name, values);
   }
 
   onLost(reason: string, mayHaveRun: boolean): void {
@@ -143,7 +147,6 @@ export class Dispatcher {
       sinceTick,
     });
     call.isHeld = isHeld;
-    call.needsUpgrade = name === "batch" && values.length > 2;
     const result = new Promise((resolve, reject) => {
       call.resolve = resolve;
       call.reject = reject;

@@ -235,7 +235,7 @@ export class Nodes implements ConnectionOwner {
     if (wallMs !== null && (this.#offsetMs === null || tripUs <= MOST_TIME_TRIP_US))
       this.#offsetMs = wallMs - (sentUs + tripUs / 2) / 1000;
     this.maxValueBytes = state.maxValueBytes;
-    this.callLimits = state.callLimits ?? this.callLimits;
+    this.callLimits = state.callLimits;
     const known = this.#open.get(node);
     const isNew = !connection.isLeaving && (known === undefined || known.isLeaving);
     if (isNew) {

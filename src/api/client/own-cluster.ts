@@ -6,22 +6,14 @@ export type Verdict = "own" | "foreign" | "unknown";
 
 export class OwnCluster {
   #lineage: string | null = null;
-  #allTellLineage = false;
-  #hasMetOlderNode = false;
 
   /** `isNamed`: the caller has given this address. Others come from nodes, and can lead elsewhere from the client's machine. */
-  judge({ lineage, allTellLineage = false }: Pick<NodeState, "lineage" | "allTellLineage">, isNamed: boolean): Verdict {
-    const verdict = this.#verdictOn(lineage, isNamed);
-    if (verdict !== "own") return verdict;
-    this.#lineage ??= lineage ?? null;
-    this.#allTellLineage ||= allTellLineage;
-    this.#hasMetOlderNode ||= lineage === undefined;
-    return verdict;
-  }
-
-  #verdictOn(lineage: NodeState["lineage"], isNamed: boolean): Verdict {
-    if (lineage === undefined) return this.#allTellLineage ? "foreign" : "own";
-    if (this.#lineage === null) return isNamed || this.#hasMetOlderNode ? "own" : "unknown";
+  judge({ lineage }: Pick<NodeState, "lineage">, isNamed: boolean): Verdict {
+    if (this.#lineage === null) {
+      if (!isNamed) return "unknown";
+      this.#lineage = lineage;
+      return "own";
+    }
     if (lineage === null) return "unknown";
     return lineage === this.#lineage ? "own" : "foreign";
   }

@@ -4,7 +4,7 @@ import { PlogError, type PlogErrorCode, type WriteDoubt } from "../../base/plog-
 import type { CallLimits } from "../../executor/limits.ts";
 import type { DialledAddress } from "../../net/sockets.ts";
 import type { RequestName } from "../calls/rules.ts";
-import { Encoder } from "./values.ts";
+import { Encoder } from "../calls/values.ts";
 
 /** It is independent of the protocol of peers. A node answers an unknown request with an error, so new ones need no new version. */
 export const CLIENT_PROTOCOL = 1;
@@ -16,7 +16,8 @@ export const REPLY_HEAD = 4;
 export const NOTICE = 0;
 
 /** The requests of a connection itself. */
-export type SessionRequest = "hello" | "ping" | "cancel" | "follow" | "unfollow" | "tx.begin" | "tx.call" | "tx.end";
+export type SessionRequest =
+  "hello" | "ping" | "cancel" | "follow" | "unfollow" | "tx.begin" | "tx.call" | "tx.end" | "tx.cancel";
 export type AnyRequest = RequestName | SessionRequest;
 
 /**
@@ -35,10 +36,17 @@ export function tooManyPrefixes(): PlogError {
   );
 }
 
-export function appendsNeedUpgrade(): PlogError {
-  const text = "appends in batches and transactions, and `results`, need plogdb 0.11.0 or later; upgrade all nodes";
-  return new PlogError("INVALID", text, "not-applied");
-}
+/**
+ * What a "tx.call" or "tx.end" brings along, so that it needs no request of its own. Only a node that names its `protocol` takes it.
+ */
+export type Preface = readonly [
+  /** Null: the transaction has begun. */
+  begin: readonly [timeoutMs: number | undefined] | null,
+  /** The unconditional writes since the last request, each as an encoded `[name, arguments]`. */
+  writes: readonly Uint8Array[],
+  /** The number of such writes before them in this run. A run that misses one does not commit. */
+  earlier: number,
+];
 
 /** A large request goes alone. */
 export function fits(window: { readonly requests: number; readonly bytes: number }, bytes: number): boolean {
@@ -51,7 +59,7 @@ export function flowOf(name: string, waits: boolean): Flow {
 }
 
 const FREE: ReadonlySet<string> = new Set<AnyRequest>([
-  ...(["hello", "ping", "cancel", "follow", "unfollow", "tx.begin", "tx.end"] as const),
+  ...(["hello", "ping", "cancel", "follow", "unfollow", "tx.begin", "tx.end", "tx.cancel"] as const),
   ...(["lock.renew", "lock.release", "lock.withdraw"] as const),
 ]);
 
@@ -78,11 +86,11 @@ export interface NodeState {
   readonly maxValueBytes: number;
   /** Null: the client has them. */
   readonly routes: Routes | null;
-  /** The random name of this very cluster. Null: the node does not know it yet. A node of 0.10.0 sends none of the following. */
-  readonly lineage?: string | null;
-  /** No node of the cluster runs 0.10.0. */
-  readonly allTellLineage?: boolean;
-  readonly callLimits?: CallLimits;
+  /** The random name of this very cluster. Null: the node does not know it yet. */
+  readonly lineage: string | null;
+  readonly callLimits: CallLimits;
+  /** The version of the node's program, as its peers know it. A node of 0.11.0 sends none. */
+  readonly protocol?: number;
 }
 
 export type Notice =
@@ -105,6 +113,7 @@ interface SentError {
   readonly outcome?: WriteDoubt | undefined;
   readonly operation?: string | undefined;
   readonly key?: string | Uint8Array | undefined;
+  readonly index?: number | undefined;
 }
 
 export type Reply = readonly [isError: false, result: unknown] | readonly [isError: true, error: SentError];
@@ -117,17 +126,17 @@ export function encodeReply(id: number, message: Reply | Notice): Buffer {
 
 export function sentError(error: unknown): SentError {
   if (error instanceof PlogError) {
-    const { message, code, outcome, operation, key } = error;
-    return { kind: "PlogError", message, code, outcome, operation, key };
+    const { message, code, outcome, operation, key, index } = error;
+    return { kind: "PlogError", message, code, outcome, operation, key, index };
   }
   const kind = error instanceof TypeError ? "TypeError" : error instanceof RangeError ? "RangeError" : "Error";
   return { kind, message: error instanceof Error ? error.message : String(error) };
 }
 
-export function receivedError({ kind, message, code = "FAILED", outcome, operation, key }: SentError): Error {
+export function receivedError({ kind, message, code = "FAILED", outcome, operation, key, index }: SentError): Error {
   if (kind !== "PlogError") return new { TypeError, RangeError, Error }[kind](message);
   const error = new PlogError(code, message, outcome);
-  return operation === undefined ? error : Object.assign(error, { operation, key });
+  return operation === undefined ? error : Object.assign(error, { operation, key }, index !== undefined && { index });
 }
 
 /** A queue whose `shift` takes constant time. */

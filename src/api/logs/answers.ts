@@ -5,16 +5,24 @@ import type { DeliveryParts } from "../../executor/logs/delivery.ts";
 import { type Done, type LogCalls, ok } from "../../executor/logs/log-calls.ts";
 import { WrongKind } from "../../values/errors.ts";
 import type { Answers, Ask, Requests } from "../calls/backend.ts";
-import { checkLength, MAX_SNAPSHOT_BYTES } from "../calls/logs/arguments.ts";
+import { checkLength, checkMayTrim, MAX_SNAPSHOT_BYTES } from "../calls/logs/arguments.ts";
 import { resultOf } from "./host.ts";
 
-type LogRequests = Pick<Requests, "logs.append" | "logs.read" | "logs.checkpoint" | "logs.snapshot">;
+type LogRequests = Pick<Requests, "logs.append" | "logs.trim" | "logs.read" | "logs.checkpoint" | "logs.snapshot">;
 
-export function logAnswers(calls: LogCalls, maxValueBytes: () => number): Answers<LogRequests> {
+export function logAnswers(
+  calls: LogCalls,
+  { maxValueBytes, level }: Record<"maxValueBytes" | "level", () => number>,
+): Answers<LogRequests> {
   return {
     "logs.append": (key, append) => {
       checkLength("entry", append.entry.length, maxValueBytes());
+      if (append.maxLength !== undefined) checkMayTrim(level());
       return resultOf("write", (done) => calls.append(key, append, done));
+    },
+    "logs.trim": (key, options) => {
+      checkMayTrim(level());
+      return resultOf("write", (done) => calls.trim(key, options, done));
     },
     "logs.read": (key, from, count) => resultOf("read", (done) => calls.read(key, from, count, done)),
     "logs.checkpoint": (key, snapshot, keep) => {

@@ -35,7 +35,10 @@ export async function* follow(
   const options: StateMachineOptions = {
     prefix,
     appliedIndex: async (entity) =>
-      positions.get(entity) ?? wholeOf("from", typeof from === "function" ? await from(entity) : from, 1) - 1,
+      positions.get(entity) ?? {
+        index: wholeOf("from", typeof from === "function" ? await from(entity) : from, 1) - 1,
+        logId: 0,
+      },
     apply: offering("entry"),
     restore: offering("snapshot"),
     onError: (error) => {

@@ -7,6 +7,8 @@ import { callError } from "../errors.ts";
 import type { Pages } from "../calls/keys.ts";
 
 export interface LogHost {
+  /** Stands before the name of each entity. */
+  readonly prefix: string;
   readonly ask: Ask;
   readonly clock: Clock;
   /** Aborted when the node is closed. */

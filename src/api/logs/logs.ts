@@ -15,6 +15,7 @@ import {
   MAX_PAGE_ENTRIES,
   snapshotOf,
   wholeOf,
+  wordsOfTrim,
 } from "../calls/logs/arguments.ts";
 import { follow } from "./follow.ts";
 import type { LogHost } from "./host.ts";
@@ -29,6 +30,7 @@ import type {
   ReadLogOptions,
   StateMachine,
   StateMachineOptions,
+  TrimOptions,
 } from "../calls/logs/types.ts";
 import { callersContext } from "../../callers/context.ts";
 
@@ -41,20 +43,56 @@ export class Logs {
     this.#host = host;
   }
 
+  /** The logs of a view. @internal */
+  static under(logs: Logs, prefix: string): Logs {
+    return new Logs({ ...logs.#host, prefix });
+  }
+
   /**
-   * Appends an entry, and returns its index. The first one is 1. Null: it would not get `expectedIndex`.
+   * Appends an entry, and returns its index. The first one is 1.
    *
    * @example
    * ```js
    * await node.logs.append("account:ann", "+10", { requestId: "payment-7" }); // => 1
    * await node.logs.append("account:ann", "+10", { requestId: "payment-7" }); // => 1
-   * await node.logs.append("account:ann", "-10", { expectedIndex: 1 }); // => null
    * ```
    */
+  append(
+    entity: string,
+    entry: Bytes,
+    options?: AppendOptions & { readonly expectedIndex?: undefined },
+  ): Promise<number>;
+  /**
+   * The same with a condition. Null: the entry would not get `expectedIndex`.
+   *
+   * @example
+   * ```js
+   * await node.logs.append("account:ann", "-10", { expectedIndex: 2 }); // => null
+   * ```
+   */
+  append(entity: string, entry: Bytes, options?: AppendOptions): Promise<number | null>;
   async append(entity: string, entry: Bytes, options: AppendOptions = {}): Promise<number | null> {
     checkOptions("append", options, APPEND_NAMES);
     const append = checkedAppend(entry, options, this.#host.maxValueBytes());
-    return indexOf(await this.#host.ask("logs.append", keyOf(entity), append));
+    return indexOf(await this.#host.ask("logs.append", keyOf(this.#host.prefix, entity), append));
+  }
+
+  /**
+   * Removes the oldest entries without a snapshot, and returns their number. The others keep their indexes. A follower that
+   * still needs a removed one gets TRIMMED.
+   *
+   * @example
+   * ```js
+   * for (const word of ["a", "b", "c"]) await node.logs.append("words", word);
+   * await node.logs.trim("words", { maxLength: 2 }); // => 1
+   * await node.logs.trim("words", { upTo: 2 }); // => 1
+   * ```
+   */
+  async trim(entity: string, options: TrimOptions): Promise<number> {
+    checkOptions("trim", options, { upTo: true, maxLength: true });
+    wordsOfTrim(options);
+    const { upTo, maxLength } = options;
+    return this.#host.ask("logs.trim", keyOf(this.#host.prefix, entity), upTo === undefined ? { maxLength } : { upTo });
   }
 
   /**
@@ -83,7 +121,7 @@ export class Logs {
       wantedId ??= logId;
       if (logId !== wantedId) throw deletedMeanwhile();
       if (entries === null)
-        throw new PlogError("TRIMMED", `the entries below ${first} are trimmed; begin with the snapshot`);
+        throw new PlogError("TRIMMED", `the entries below ${first} are trimmed; begin there, or with the snapshot`);
       for (const entry of entries) all.push({ index: index++, value: bufferOf(entry) });
       if (index > last || index === end) return all;
     }
@@ -136,7 +174,7 @@ export class Logs {
     checkOptions("checkpoint", options, { keep: true, logId: true });
     const [keep, logId] = [wholeOf("keep", options.keep ?? 0, 0), wholeOf("logId", options.logId ?? 0, 0)];
     const state = { logId, index: wholeOf("index", index, 1), bytes: snapshotOf(snapshot) };
-    const result = await this.#host.ask("logs.checkpoint", keyOf(entity), state, keep);
+    const result = await this.#host.ask("logs.checkpoint", keyOf(this.#host.prefix, entity), state, keep);
     if (result !== "foreign") return result === "stored";
     throw new PlogError("FOREIGN", `the log has no entry ${index}, or has another id`, "not-applied");
   }
@@ -152,7 +190,7 @@ export class Logs {
    */
   snapshot(entity: string, options?: ReadArgument): Promise<LogEntry | null>;
   async snapshot(entity: string): Promise<LogEntry | null> {
-    const found = await this.#host.ask("logs.snapshot", keyOf(entity));
+    const found = await this.#host.ask("logs.snapshot", keyOf(this.#host.prefix, entity));
     return found === null ? null : { index: found.index, value: bufferOf(found.bytes) };
   }
 
@@ -189,9 +227,9 @@ export class Logs {
    * const accounts = new Map();
    * const machine = node.logs.stateMachine({
    *   prefix: "account:",
-   *   appliedIndex: (entity) => accounts.get(entity)?.index ?? 0,
-   *   apply(entity, index, entry) {
-   *     accounts.set(entity, { index, sum: (accounts.get(entity)?.sum ?? 0) + Number(Buffer.from(entry)) });
+   *   appliedIndex: (entity) => accounts.get(entity) ?? 0,
+   *   apply(entity, index, entry, logId) {
+   *     accounts.set(entity, { index, logId, sum: (accounts.get(entity)?.sum ?? 0) + Number(Buffer.from(entry)) });
    *   },
    * });
    * await node.logs.append("account:ann", "10");
@@ -204,7 +242,7 @@ export class Logs {
   }
 
   #page(entity: string, from: number, count: number): Promise<LogPage> {
-    return this.#host.ask("logs.read", keyOf(entity), from, count);
+    return this.#host.ask("logs.read", keyOf(this.#host.prefix, entity), from, count);
   }
 }
 
@@ -217,6 +255,7 @@ asCalls(
   () => ({ call: tracedCall }),
   {
     append: 3,
+    trim: 2,
     read: 2,
     info: 1,
     checkpoint: 4,

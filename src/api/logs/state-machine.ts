@@ -38,7 +38,7 @@ const DAY_MS = 86_400_000;
 export function startMachine(host: LogHost, options: StateMachineOptions, logs: "one" | "all"): StateMachine {
   checkOptions("stateMachine", options, NAMES);
   checkFunctions(options);
-  const prefix = keyOf(options.prefix, "prefix");
+  const prefix = keyOf(host.prefix, options.prefix, "prefix");
   const pace = {
     checkpointEvery: wholeOf("checkpointEvery", options.checkpointEvery ?? 10_000, 1),
     entriesPerSecond: wholeOf("entriesPerSecond", options.entriesPerSecond ?? 100_000, 1),
@@ -49,7 +49,7 @@ export function startMachine(host: LogHost, options: StateMachineOptions, logs: 
   const ended = abortedBy(host.closed);
   const isFollowed = (key: Key): boolean =>
     logs === "one" ? key === prefix : key.startsWith(prefix) && isUtf8(bufferOf(key));
-  const application = new Application(options, ended.signal);
+  const application = new Application(options, host.prefix, ended.signal);
   const { clock } = host;
   // It throws beyond the limit of a client, and then nothing has begun.
   const stopHints = host.hint(prefix, (key) => {
@@ -73,7 +73,7 @@ export function startMachine(host: LogHost, options: StateMachineOptions, logs: 
   });
   return {
     sync: async (entity) => {
-      const key = keyOf(entity);
+      const key = keyOf(host.prefix, entity);
       if (!isFollowed(key)) throw new RangeError("`entity` begins with the prefix of the state machine");
       return resultOf<number>("read", (done) => follower.sync(key, done));
     },
@@ -118,11 +118,13 @@ function listing(
 /** Calls the application's functions: never within a turn of the node, and never after the end. */
 class Application {
   readonly #options: StateMachineOptions;
+  readonly #prefix: string;
   readonly #ended: AbortSignal;
   readonly #inContext = callersContext();
   readonly #running = new Set<Promise<unknown>>();
 
-  constructor(options: StateMachineOptions, ended: AbortSignal) {
+  constructor(options: StateMachineOptions, prefix: string, ended: AbortSignal) {
+    this.#prefix = prefix;
     this.#options = options;
     this.#ended = ended;
   }
@@ -131,23 +133,24 @@ class Application {
     const options = this.#options;
     const { snapshot } = options;
     return {
-      position: (key, done) => this.#run(done, async () => positionOf(await options.appliedIndex(entityOf(key)))),
-      apply: (key, first, entries, done) => this.#run(done, () => this.#apply(entityOf(key), first, entries)),
+      position: (key, done) => this.#run(done, async () => positionOf(await options.appliedIndex(this.#entityOf(key)))),
+      apply: (key, first, entries, done) => this.#run(done, () => this.#apply(this.#entityOf(key), first, entries)),
       restore: (key, { index, bytes, logId }, done) =>
         this.#run(done, async () => {
           if (options.restore === undefined)
             throw new PlogError("TRIMMED", "the next entry is trimmed, and the state machine has no `restore`");
-          await options.restore(entityOf(key), index, bufferOf(bytes), logId);
+          await options.restore(this.#entityOf(key), index, bufferOf(bytes), logId);
         }),
       snapshot:
         snapshot &&
-        ((key, done) => this.#run(done, async () => snapshotOf(await copied(snapshot.call(options, entityOf(key)))))),
+        ((key, done) =>
+          this.#run(done, async () => snapshotOf(await copied(snapshot.call(options, this.#entityOf(key)))))),
     };
   }
 
   report(key: Key, failure: CallFailure): void {
     if (this.#ended.aborted || failure.status === "unknown") return;
-    const [error, entity] = [callError(failure, "read"), entityOf(key)];
+    const [error, entity] = [callError(failure, "read"), this.#entityOf(key)];
     if (error instanceof PlogError && error.retryable) return;
     if (this.#options.onError !== undefined)
       queueMicrotask(() => this.#inContext(() => this.#options.onError?.(error, entity)));
@@ -156,6 +159,10 @@ class Application {
 
   async idle(): Promise<void> {
     await Promise.allSettled(this.#running);
+  }
+
+  #entityOf(key: Key): string {
+    return entityOf(this.#prefix, key);
   }
 
   async #apply(entity: string, { index, logId }: LogPosition, entries: readonly string[]): Promise<void> {
@@ -183,7 +190,10 @@ class Application {
   }
 }
 
+/** An index alone would not show that the log was deleted, and has grown past it again. */
 function positionOf(applied: AppliedIndex): LogPosition {
-  const { index, logId } = typeof applied === "object" && applied !== null ? applied : { index: applied, logId: 0 };
-  return { index: wholeOf("appliedIndex()", index, 0), logId: wholeOf("logId", logId, 0) };
+  if (applied === 0) return { index: 0, logId: 0 };
+  if (typeof applied !== "object" || applied === null)
+    throw new TypeError("`appliedIndex` returns 0, or `{ index, logId }` as `apply` and `restore` have got them");
+  return { index: wholeOf("index", applied.index, 0), logId: wholeOf("logId", applied.logId, 0) };
 }

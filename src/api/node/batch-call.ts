@@ -1,91 +1,116 @@
-/** Makes one call of the executor from the operations of a batch. That call can travel. */
-import { PlogError } from "../../base/plog-error.ts";
-import { describeCall, namedError, shownName } from "../errors.ts";
+/** Makes one call of the executor from a batch, or from the commit of a transaction. That call can travel. */
 import type { Key } from "../../base/key.ts";
+import { PlogError } from "../../base/plog-error.ts";
 import type { Call, Overwrites } from "../../executor/call.ts";
+import type { SpanGuard } from "../../executor/lists/span-guard.ts";
 import type { Keyspace } from "../../values/keyspace.ts";
-import { type BatchOutcome, runWriteBatch, type WriteBatch } from "../../values/write-batch.ts";
 import type { Unproven } from "../../values/structures/log-batch.ts";
-import type { ExecutorCalls } from "./calls.ts";
+import {
+  type BatchOutcome,
+  type LocalParts,
+  runWriteBatch,
+  type WriteBatch,
+  type WriteType,
+} from "../../values/write-batch.ts";
 import { type BatchExtras, CheckedBatch, type NodeBatchOperation, type WrittenBatch } from "../calls/batch.ts";
-import { checkBatchSize } from "../calls/batch-size.ts";
+import { checkMayTrim } from "../calls/logs/arguments.ts";
+import { conditionError, namedError, shownName } from "../errors.ts";
+import type { ExecutorCalls } from "./calls.ts";
+import type { KeyDraft } from "./transactions/key-draft.ts";
 
 /** Null: a check did not hold. */
 export async function writeBatch(
   calls: ExecutorCalls,
   operations: readonly NodeBatchOperation[],
-  { versions, extras }: { readonly versions: boolean; readonly extras?: BatchExtras | undefined },
+  options: { readonly versions: boolean; readonly extras?: BatchExtras | undefined },
 ): Promise<WrittenBatch | Unproven | null> {
-  checkBatchSize(operations);
-  const batch = new CheckedBatch(extras);
-  const maxValueBytes = calls.host.maxValueBytes();
-  let at = 0;
-  try {
-    for (const operation of operations) {
-      batch.add(operation, maxValueBytes, versions);
-      at++;
-    }
-  } catch (error) {
-    throw wrongOperation(error, operations, at);
+  const batch = CheckedBatch.of(operations, calls.host.maxValueBytes(), options);
+  if (batch.trims) checkMayTrim(calls.host.level());
+  const result = await new BatchCall(batch, { bytes: options.versions ? 2 * batch.bytes : batch.bytes }).runAt(calls);
+  if (result === true) return { versions: [], strings: batch.strings() };
+  if (result === false || "lost" in result) return null;
+  if ("epochs" in result) return result;
+  if ("failed" in result) {
+    if (options.extras?.orThrow === true) throw conditionError(result);
+    return null;
   }
-  const call = new BatchCall(batch, versions);
-  try {
-    const result = await calls.run(call, () => call.prepare(calls.host.nowMs));
-    if (result === false) return null;
-    if (result !== true && "epochs" in result) return result;
-    const strings = batch.strings();
-    if (result === true) return { versions: [], strings };
-    return "numbers" in result
-      ? { versions: [], strings, numbers: result.numbers }
-      : { versions: [...result], strings };
-  } catch (error) {
-    const { thrownAt } = call;
-    const isOfCluster = error instanceof PlogError && (error.retryable || error.code === "UNKNOWN");
-    throw thrownAt === null || isOfCluster ? error : namedError(error, thrownAt[0], shownName(thrownAt[1]));
-  }
+  const strings = batch.strings();
+  return "numbers" in result ? { versions: [], strings, numbers: result.numbers } : { versions: [...result], strings };
 }
 
-class BatchCall implements Call<BatchOutcome> {
-  readonly access = "write";
+/** See `Call`. Only a transaction has more than `bytes`. */
+export interface BatchTraits {
+  readonly bytes: number;
+  readonly access?: Call["access"];
+  readonly hasClaims?: boolean;
+  readonly isBrief?: boolean;
+  readonly spans?: SpanGuard | undefined;
+  /** Those whose changes are no data. Their keys are among the premises. */
+  readonly drafts?: readonly KeyDraft[];
+  readonly mayTravel?: boolean;
+}
+
+export class BatchCall implements Call<BatchOutcome>, LocalParts {
+  readonly access: Call["access"];
   readonly hasDistinctKeys = true;
   readonly keys: readonly Key[];
   readonly bytes: number;
+  readonly hasClaims: boolean;
+  readonly isBrief: boolean;
+  readonly passesTurns: boolean;
+  readonly spans: SpanGuard | undefined;
+  readonly pack: (() => WriteBatch) | undefined;
   overwrites: (() => Overwrites<true>) | undefined;
   /** The write at which the last run has failed. */
-  thrownAt: readonly [type: string, key: Key] | null = null;
+  #thrownAt: readonly [type: string, key: Key] | null = null;
   readonly #batch: CheckedBatch;
+  readonly #drafts: readonly KeyDraft[];
 
-  constructor(batch: CheckedBatch, showsVersions: boolean) {
+  constructor(batch: CheckedBatch, traits: BatchTraits) {
+    const { access = "write", hasClaims = false, isBrief = false, drafts = [], mayTravel = true } = traits;
     const keys = new Set(batch.keys);
     for (const [key] of batch.checks) keys.add(key);
+    for (const [key] of batch.premises?.reads ?? []) keys.add(key);
+    for (const [key] of batch.premises?.requests ?? []) keys.add(key);
     this.keys = [...keys];
-    this.bytes = showsVersions ? 2 * batch.bytes : batch.bytes;
+    this.access = access;
+    this.bytes = traits.bytes;
+    this.hasClaims = hasClaims;
+    this.isBrief = isBrief;
+    this.passesTurns = batch.premises !== undefined; // a transaction waits by itself, because it must be able to give up
+    this.spans = traits.spans;
+    this.pack = mayTravel ? () => batch.pack() : undefined;
     this.#batch = batch;
+    this.#drafts = drafts;
   }
 
-  prepare(nowMs: () => number): void {
+  /** An error names the operation that has caused it. */
+  async runAt(calls: ExecutorCalls): Promise<BatchOutcome> {
+    try {
+      return await calls.run(this, () => this.#prepare(calls.host.nowMs));
+    } catch (error) {
+      const thrownAt = this.#thrownAt;
+      const isOfCluster = error instanceof PlogError && (error.retryable || error.code === "UNKNOWN");
+      throw thrownAt === null || isOfCluster ? error : namedError(error, thrownAt[0], shownName(thrownAt[1]));
+    }
+  }
+
+  #prepare(nowMs: () => number): void {
     this.#batch.setTimes(nowMs);
-    const overwrites = this.#batch.overwrites();
+    const overwrites = this.spans === undefined ? this.#batch.overwrites() : null;
     this.overwrites = overwrites === null ? undefined : () => overwrites;
   }
 
   run(keyspace: Keyspace): BatchOutcome {
-    this.thrownAt = null;
-    return runWriteBatch(this.pack(), keyspace, (type, key) => {
-      this.thrownAt = [type === "put-for" ? "put" : type, key];
-    });
+    this.#thrownAt = null;
+    return runWriteBatch(this.#batch.pack(), keyspace, this);
   }
 
-  pack(): WriteBatch {
-    return this.#batch.pack();
+  onThrown(type: WriteType, key: Key): void {
+    this.#thrownAt = [type === "put-for" ? "put" : type, key];
   }
-}
 
-/** Names the operation whose check has thrown `error`. */
-function wrongOperation(error: unknown, operations: readonly NodeBatchOperation[], at: number): unknown {
-  const { type, key }: { type?: unknown; key?: unknown } = operations[at] ?? {};
-  const name = typeof key === "string" || key instanceof Uint8Array ? key : undefined;
-  if (error instanceof PlogError) return namedError(error, String(type), name);
-  if (error instanceof Error) error.message += ` (${describeCall(`operations[${at}]`, name)})`;
-  return error;
+  change(keyspace: Keyspace): void {
+    for (const draft of this.#drafts) draft.repeatOn(keyspace);
+  }
 }

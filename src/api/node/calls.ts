@@ -9,7 +9,7 @@ import type { KeyHold, UsedKeys } from "../../services/backup/restore-hold.ts";
 import type { EnteringCall } from "../../services/monitoring/entrance.ts";
 import { callError } from "../errors.ts";
 import type { Keyspace } from "../../values/keyspace.ts";
-import type { KeyTurns } from "./key-turns.ts";
+import type { KeyTurns } from "../../services/keys/key-turns.ts";
 import type { RunOnKey, Waiting } from "../calls/structures/common.ts";
 import type { WriteOrder } from "./write-order.ts";
 import { abortedBy } from "../calls/signals.ts";
@@ -30,6 +30,8 @@ export interface CallsHost {
   /** Throws a PlogError if a restore keeps the call from its keys. */
   readonly checkHold: (call: EnteringCall) => void;
   readonly maxValueBytes: () => number;
+  /** The protocol version that all nodes support. */
+  readonly level: () => number;
   /** Aborted when the node is closed. */
   readonly closed: AbortSignal;
   /** The time of the cluster. Throws a PlogError if it is unknown. */
@@ -38,9 +40,9 @@ export interface CallsHost {
 
 export class ExecutorCalls {
   readonly host: CallsHost;
-  readonly turns: KeyTurns;
+  readonly turns: KeyTurns<Key>;
 
-  constructor(host: CallsHost, turns: KeyTurns) {
+  constructor(host: CallsHost, turns: KeyTurns<Key>) {
     this.host = host;
     this.turns = turns;
   }

@@ -12,7 +12,8 @@ import { tokenAt } from "../../values/lock-value.ts";
 import { type Condition, NO_EXPIRY, type Step } from "../../values/operation.ts";
 import type { StepAnswer } from "../../values/steps.ts";
 import type { Append, Appended } from "../../values/structures/log.ts";
-import type { Answers, KeyRequests } from "../calls/backend.ts";
+import type { Answers, KeyRequests, RunRequests } from "../calls/backend.ts";
+import type { NodeBatchOperation } from "../calls/batch.ts";
 import { answerOnStructure } from "../calls/structures/structures.ts";
 import { failureError } from "../errors.ts";
 import type { TransactionAppends } from "../logs/transaction-appends.ts";
@@ -55,7 +56,11 @@ export function comparedExpiry(options: NodeExpiry | undefined): Expiry {
 export interface Drafts {
   readonly run: RunOnKey;
   readonly appends: TransactionAppends;
+  /** An unconditional `set`. */
+  put(key: Key, value: Uint8Array, expiry: Expiry): Promise<unknown>;
+  batch(operations: readonly NodeBatchOperation[]): void;
   maxValueBytes(): number;
+  checkMayTrim(): void;
   /** Valid within a step on its key. */
   versionBefore(key: Key): number;
   range(query: PageQuery, number: number): Promise<RangePage>;
@@ -73,7 +78,7 @@ function applyWrite(keyspace: Keyspace, key: Key, write: Write): Answer {
 }
 
 /** A class, because each run has its own, and makes few requests. */
-export class DraftAnswers implements Answers<KeyRequests> {
+export class DraftAnswers implements Answers<RunRequests> {
   readonly #drafts: Drafts;
 
   constructor(drafts: Drafts) {
@@ -98,7 +103,13 @@ export class DraftAnswers implements Answers<KeyRequests> {
 
   "logs.append"(key: Key, append: Append): Promise<Appended> {
     const drafts = this.#drafts;
+    if (append.maxLength !== undefined) drafts.checkMayTrim();
     return drafts.appends.append(drafts.run, key, append, drafts.maxValueBytes());
+  }
+
+  batch(operations: readonly NodeBatchOperation[]): Promise<null> {
+    this.#drafts.batch(operations);
+    return Promise.resolve(null);
   }
 
   get(key: Key): Promise<Versioned | null> {
@@ -127,7 +138,8 @@ export class DraftAnswers implements Answers<KeyRequests> {
 
   set(key: Key, value: Bytes, options: SetOptions = {}): Promise<number | null> {
     const { condition, expiry } = setOptionsOf(options);
-    return this.#set(key, value, condition, expiry, null);
+    if (condition.kind !== "none") return this.#set(key, value, condition, expiry, null);
+    return this.#drafts.put(key, valueOf(value, this.#drafts.maxValueBytes()), expiry).then(() => 0);
   }
 
   compareAndSet(key: Key, value: Bytes, version: number, options: NodeExpiry | undefined): Promise<number | null> {

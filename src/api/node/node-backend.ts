@@ -8,7 +8,15 @@ import { PlogError } from "../../base/plog-error.ts";
 import { LogCalls } from "../../executor/logs/log-calls.ts";
 import type { ChangeReceiver } from "../../services/notifications/change-streams.ts";
 import { NO_EXPIRY, type Operation, type Step } from "../../values/operation.ts";
-import { type Answers, type Ask, askOf, type Backend, type Committed, type RunBody } from "../calls/backend.ts";
+import {
+  type Answers,
+  type Ask,
+  askOf,
+  type Backend,
+  type Committed,
+  type RunBody,
+  type TransactionLimits,
+} from "../calls/backend.ts";
 import { operationOf, type RequestName, ruleOf } from "../calls/rules.ts";
 import { lockAnswers } from "./lock-answers.ts";
 import { logAnswers } from "../logs/answers.ts";
@@ -24,7 +32,7 @@ import type { ServingNode } from "./serving.ts";
 import { SingleKeys } from "./single-keys.ts";
 import { READY_POLL_MS } from "./start-gate.ts";
 import { statusOfCluster } from "../calls/status.ts";
-import { transact, type TransactionCalls } from "./transact.ts";
+import { Transaction, type TransactionCalls } from "./transactions/transact.ts";
 
 /** Under load every batch is slow, so the slow log looks only at its first keys. */
 const NOTED_KEYS = 32;
@@ -58,13 +66,15 @@ export class NodeBackend implements Backend {
     this.random = node.random;
     const life = (this.life = new Lifetime(open));
     this.closed = life.closed;
-    const host = { reach, clock, maxValueBytes, nowMs: () => this.nowMs() };
+    const host = { reach, clock, maxValueBytes, level: () => node.clients.level(), nowMs: () => this.nowMs() };
     const callsOf = (users: Parameters<Lifetime["entranceOf"]>[0]): ExecutorCalls =>
       new ExecutorCalls({ ...host, ...life.entranceOf(users) }, turns);
     this.#transactionCalls = {
       first: callsOf("transactions"),
       reserved: callsOf("reservations"),
       listings: open.rangeLists,
+      conflicts: open.conflicts,
+      node,
     };
     this.#answer = askOf(answersOf(node, life, callsOf("calls"), this.#transactionCalls.first, mostWaitBytes));
   }
@@ -103,18 +113,18 @@ export class NodeBackend implements Backend {
     }
   }
 
-  transaction<Result>(body: RunBody<Result>, timeoutMs: number | undefined): Promise<Committed<Result>> {
+  transaction<Result>(body: RunBody<Result>, limits: TransactionLimits): Promise<Committed<Result>> {
     const { removal } = this.#open;
     if (removal !== null) throw new PlogError(removal.code, removal.message, "not-applied");
     const sinceUs = this.clock.microseconds();
-    let keys = (): readonly Key[] => [];
-    const run = (): Promise<Committed<Result>> =>
-      transact(this.#transactionCalls, body, { timeoutMs, onRun: (keysOfRun) => (keys = keysOfRun) });
-    return this.life.runTransaction(run).finally(() => {
-      const [{ noteDuration }, durationUs] = [this.#node.entrance, this.clock.microseconds() - sinceUs];
-      if (noteDuration?.isSlow(durationUs) === true)
-        noteDuration.note({ ...this.#facts, name: "transaction", keys: keys(), durationUs });
-    });
+    const transaction = new Transaction(this.#transactionCalls, body, limits);
+    return this.life
+      .runTransaction(() => transaction.end())
+      .finally(() => {
+        const [{ noteDuration }, durationUs] = [this.#node.entrance, this.clock.microseconds() - sinceUs];
+        if (noteDuration?.isSlow(durationUs) === true)
+          noteDuration.note({ ...this.#facts, name: "transaction", keys: transaction.keys(), durationUs });
+      });
   }
 
   tries<Result>(run: () => Promise<Result>): Promise<Result> {
@@ -191,7 +201,7 @@ function answersOf(
   return {
     ...sharedAnswers(calls.onKey),
     ...lockAnswers(node, life, calls),
-    ...logAnswers(new LogCalls(calls.submit), node.maxValueBytes),
+    ...logAnswers(new LogCalls(calls.submit), calls.host),
     get: (key) => single.get(key),
     getMany: (keys, withVersions) => many.values(keys, withVersions),
     has: async (key) => (await single.version(key)) > 0,

@@ -2,10 +2,11 @@
 import { z } from "zod";
 import { PlogError } from "../../base/plog-error.ts";
 import type { ClientRights } from "../../services/hosted-node.ts";
-import type { KeyRequests } from "../calls/backend.ts";
+import type { RunRequests } from "../calls/backend.ts";
 import { keyShape, keysOf, operationOf, type RequestName, RULES, ruleOf } from "../calls/rules.ts";
 import { structureCall } from "../calls/structures/structures.ts";
-import { MOST_OPEN } from "../client/protocol.ts";
+import { MOST_OPEN, type Preface } from "../client/protocol.ts";
+import { Decoder } from "../calls/values.ts";
 import type { NodeBackend } from "../node/node-backend.ts";
 import { Drafts } from "./drafts.ts";
 import { FollowedPrefixes, type Follower, refusalOf } from "./prefixes.ts";
@@ -28,13 +29,19 @@ const IN_TRANSACTIONS = [
   "expire",
   "structure",
   "logs.append",
-] as const satisfies readonly (keyof KeyRequests)[];
+  "batch",
+] as const satisfies readonly (keyof RunRequests)[];
+
+const timeout = z.union([z.number().min(0), z.literal(Infinity), z.undefined()]);
+const preface = z.tuple([z.tuple([timeout]).nullable(), z.array(z.instanceof(Uint8Array)), z.int()]).optional();
 
 const SHAPES = {
   prefix: z.tuple([keyShape]),
-  begin: z.tuple([z.int(), z.union([z.number().min(0), z.literal(Infinity), z.undefined()])]),
-  call: z.tuple([z.int(), z.enum(IN_TRANSACTIONS), z.array(z.unknown())]),
-  end: z.tuple([z.int(), z.boolean()]),
+  begin: z.tuple([z.int(), timeout]),
+  call: z.tuple([z.int(), z.enum(IN_TRANSACTIONS), z.array(z.unknown()), preface]),
+  write: z.tuple([z.enum(["set", "batch"]), z.array(z.unknown())]),
+  end: z.tuple([z.int(), z.boolean(), preface]),
+  cancel: z.tuple([z.int()]),
 };
 
 export function isRequest(name: string): name is RequestName {
@@ -77,8 +84,9 @@ export class ClientAnswers {
     if (name === "follow") this.#prefixes.add(...checked(SHAPES.prefix, values));
     else if (name === "unfollow") this.#prefixes.delete(...checked(SHAPES.prefix, values));
     else if (name === "tx.begin") this.#begin(...checked(SHAPES.begin, values));
-    else if (name === "tx.call") return this.#askWithin(checked(SHAPES.call, values), bytes);
-    else if (name === "tx.end") return this.#end(...checked(SHAPES.end, values), tooOld);
+    else if (name === "tx.call") return this.#call(checked(SHAPES.call, values), bytes);
+    else if (name === "tx.end") return this.#end(checked(SHAPES.end, values), tooOld);
+    else if (name === "tx.cancel") this.#transactions.get(checked(SHAPES.cancel, values)[0])?.cancel();
     else throw new TypeError(`this node has no call ${JSON.stringify(name.slice(0, 60))}; it may run an older release`);
     return undefined;
   }
@@ -144,17 +152,42 @@ export class ClientAnswers {
     );
   }
 
-  #askWithin([id, name, values]: z.infer<typeof SHAPES.call>, bytes: number): Promise<unknown> {
+  /** The transaction, after the preface of a request. */
+  #prepared(id: number, given: Preface | undefined): SessionTransaction {
+    if (given === undefined) return this.#transactionOf(id);
+    const [begin, writes, earlier] = given;
+    if (begin !== null) this.#begin(id, ...begin);
+    const transaction = this.#transactionOf(id);
+    transaction.takeWrites(writes, earlier, ({ buffer, byteOffset, length }) => {
+      const [name, values] = checked(
+        SHAPES.write,
+        new Decoder(Buffer.from(buffer, byteOffset, length), 0, "request").decode(),
+      );
+      return this.#askWithin(transaction, name, values, length);
+    });
+    return transaction;
+  }
+
+  #call([id, name, values, given]: z.infer<typeof SHAPES.call>, bytes: number): Promise<unknown> {
+    const writtenBytes = given?.[1].reduce((sum, { length }) => sum + length, 0) ?? 0;
+    return this.#askWithin(this.#prepared(id, given), name, values, bytes - writtenBytes);
+  }
+
+  #askWithin(
+    transaction: SessionTransaction,
+    name: keyof RunRequests,
+    values: readonly unknown[],
+    bytes: number,
+  ): Promise<unknown> {
     checked(ruleOf(name).shape, values);
     this.#permit(name, values);
-    const transaction = this.#transactionOf(id);
     this.#count(name, values);
     transaction.noteNeeds(ruleOf(name).needs(values));
     return transaction.ask(name, values, bytes);
   }
 
-  async #end(id: number, commits: boolean, tooOld: PlogError | null): Promise<unknown> {
-    const transaction = this.#transactionOf(id);
+  async #end([id, commits, given]: z.infer<typeof SHAPES.end>, tooOld: PlogError | null): Promise<unknown> {
+    const transaction = this.#prepared(id, given);
     let goesOn = false;
     try {
       // As at EXEC, a right that was revoked meanwhile refuses the commit.

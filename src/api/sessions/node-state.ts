@@ -1,5 +1,5 @@
 /** What a node reports to one client about itself and its cluster, in answer to "hello" and "ping". */
-import { PROTOCOL_19 } from "../../base/levels.ts";
+import { PROTOCOL_VERSION } from "../../base/levels.ts";
 import type { KnownMap } from "../../node/index.ts";
 import type { ClientPort } from "../../services/hosted-node.ts";
 import type { NodeState } from "../client/protocol.ts";
@@ -46,7 +46,7 @@ export class NodeStates {
       maxValueBytes: maxValueBytes(),
       routes: hasNews ? routesOf(layout, this.#port) : null,
       lineage: clients.lineage.name,
-      allTellLineage: clients.level() >= PROTOCOL_19,
+      protocol: PROTOCOL_VERSION,
       callLimits: clients.callLimits(),
     };
   }

@@ -3,7 +3,7 @@ import { PlogError } from "../../base/plog-error.ts";
 import type { ClientHost } from "../node/serving.ts";
 
 export class OldInput {
-  /** After so long a silence, the client gives up. Those of 0.10.0 do not tell it, so only the node's own limit counts. */
+  /** After so long a silence, the client gives up. */
   patienceMs = Infinity;
   readonly #node: Pick<ClientHost, "refusalOfInput">;
   /** The frames up to this number may have waited during a stall. */

@@ -28,7 +28,7 @@ import {
   sentError,
   WINDOW,
 } from "../client/protocol.ts";
-import { Decoder, MOST_REQUEST_BYTES } from "../client/values.ts";
+import { Decoder, MOST_REQUEST_BYTES } from "../calls/values.ts";
 import { NodeBackend } from "../node/node-backend.ts";
 import type { OpenNode } from "../node/open-node.ts";
 import { checked, ClientAnswers, isRequest } from "./answers.ts";

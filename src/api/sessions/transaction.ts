@@ -1,6 +1,6 @@
 /** The transaction of a client at its node. It is an ordinary one, whose function waits for the requests of the client (R3). */
 import { PlogError } from "../../base/plog-error.ts";
-import type { Ask, Backend, KeyRequests } from "../calls/backend.ts";
+import type { Ask, Backend, RunRequests } from "../calls/backend.ts";
 import type { Need } from "../calls/rules.ts";
 import type { RunEnd } from "../client/protocol.ts";
 import type { Drafts, DraftShare } from "./drafts.ts";
@@ -9,13 +9,18 @@ import type { Drafts, DraftShare } from "./drafts.ts";
 const FAILED = new Error("the function of the client has failed");
 
 interface Run {
-  readonly ask: Ask<KeyRequests>;
-  readonly end: (commits: boolean) => void;
+  readonly ask: Ask<RunRequests>;
+  readonly commit: () => void;
+  readonly fail: (error: unknown) => void;
   /** Its requests that have no answer. */
   readonly pending: Set<Promise<unknown>>;
   /** The rights that its requests have needed, each once. */
   readonly needs: Map<string, Need>;
   readonly share: DraftShare;
+  /** The number of its writes that have come in a preface. */
+  writes: number;
+  /** One of them has failed, and the function of the client could not notice that. */
+  refusal: { readonly error: unknown } | null;
 }
 
 export class SessionTransaction {
@@ -24,24 +29,29 @@ export class SessionTransaction {
   #run: Run | null = null;
   #onRun: (() => void) | null = null;
   #isAbandoned = false;
+  readonly #cancelled = new AbortController();
 
   constructor(backend: Backend, drafts: Drafts, timeoutMs: number | undefined) {
     let share: DraftShare | undefined;
-    const body = (ask: Ask<KeyRequests>, loadedBytes: () => number): Promise<void> =>
+    const body = (ask: Ask<RunRequests>, loadedBytes: () => number): Promise<void> =>
       new Promise((resolve, reject) => {
         share?.release();
         share = drafts.share(loadedBytes);
         this.#run = {
           ask,
-          end: (commits) => (commits ? resolve() : reject(FAILED)),
+          commit: resolve,
+          fail: reject,
           pending: new Set(),
           needs: new Map(),
           share,
+          writes: 0,
+          refusal: null,
         };
         if (this.#isAbandoned) this.abandon();
         this.#onRun?.();
       });
-    const run = async (): Promise<RunEnd> => ({ strings: (await backend.transaction(body, timeoutMs)).strings });
+    const limits = { timeoutMs, signal: this.#cancelled.signal };
+    const run = async (): Promise<RunEnd> => ({ strings: (await backend.transaction(body, limits)).strings });
     this.#ended = run().catch((error: unknown) => {
       if (error === FAILED) return "failed";
       throw error;
@@ -62,7 +72,7 @@ export class SessionTransaction {
     return this.#run?.needs.values() ?? [];
   }
 
-  async ask(name: keyof KeyRequests, values: readonly unknown[], bytes: number): Promise<unknown> {
+  async ask(name: keyof RunRequests, values: readonly unknown[], bytes: number): Promise<unknown> {
     const run = this.#run;
     if (run === null) return this.#ended.then(outOfOrder);
     run.share.admit(bytes);
@@ -74,20 +84,41 @@ export class SessionTransaction {
     });
   }
 
+  /** Takes the writes of a preface. `ask` makes the request of one, and can throw. */
+  takeWrites(writes: readonly Uint8Array[], earlier: number, ask: (write: Uint8Array) => Promise<unknown>): void {
+    const run = this.#run;
+    if (run === null) return;
+    const refuse = (error: unknown): void => void (run.refusal ??= { error });
+    if (earlier !== run.writes)
+      refuse(new PlogError("INVALID", "a write of the transaction has not arrived", "not-applied"));
+    run.writes += writes.length;
+    for (const write of writes) {
+      const taken: Promise<unknown> = Promise.try(ask, write).then(() => run.pending.delete(taken), refuse);
+      run.pending.add(taken);
+    }
+  }
+
+  /** Ends its waits. A commit that is under way goes on. */
+  cancel(): void {
+    this.#cancelled.abort();
+  }
+
   async end(commits: boolean): Promise<RunEnd> {
     const run = this.#run;
     if (run === null) return this.#ended.then(outOfOrder);
     this.#run = null;
     const again = new Promise<RunEnd>((resolve) => (this.#onRun = () => resolve("again")));
     await Promise.allSettled(run.pending);
-    run.end(commits);
+    if (!commits) run.fail(FAILED);
+    else if (run.refusal === null) run.commit();
+    else run.fail(run.refusal.error);
     return Promise.race([this.#ended, again]);
   }
 
   /** Its client is gone. A commit that it has asked for still happens. */
   abandon(): void {
     this.#isAbandoned = true;
-    this.#run?.end(false);
+    this.#run?.fail(FAILED);
     this.#run = null;
   }
 }

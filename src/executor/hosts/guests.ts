@@ -8,7 +8,7 @@ import type { Job } from "../job.ts";
 import { Guest, type GuestOwner } from "./guest.ts";
 import { bytesIn, CHECK_TICKS, fromText, type MessageOf, type Neighbours, silenceTicksOf } from "./parts.ts";
 import type { Routes } from "./routes.ts";
-import { isWriteBatch, runWriteBatch } from "../../values/write-batch.ts";
+import { hasTurn, isWriteBatch, runWriteBatch } from "../../values/write-batch.ts";
 
 /** Further calls return to their origins. */
 const MAX_GUESTS = 16_384;
@@ -97,7 +97,8 @@ export class Guests implements GuestOwner {
     if (this.#stays.size >= MAX_GUESTS || this.#bytes > MAX_GUEST_BYTES) return "refused";
     const packed = fromText(body);
     const header = { keys, access, bytes: bytesIn(packed) };
-    if (isWriteBatch(packed)) return { ...header, run: (keyspace) => runWriteBatch(packed, keyspace) };
+    if (isWriteBatch(packed))
+      return { ...header, passesTurns: hasTurn(packed), run: (keyspace) => runWriteBatch(packed, keyspace) };
     try {
       return this.#parts.unpack()?.(packed, header) ?? "refused";
     } catch {

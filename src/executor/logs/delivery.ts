@@ -86,6 +86,7 @@ export class Delivery {
         database.restore(key, snapshot, confirm(snapshot.index, 1 + snapshot.bytes.length / SNAPSHOT_BYTES_PER_ENTRY));
     };
     if (index > 0 && !isIn(position, page)) done(foreign(index));
+    else if (entries === null && page.checkpoint < page.first - 1) done(trimmed(page));
     else if (entries === null) calls.loadSnapshot(key, unlessFailed(done, restore));
     else if (entries.length === 0) finish(index, 0);
     else database.apply(key, { logId, index: index + 1 }, entries, confirm(index + entries.length, entries.length));
@@ -124,6 +125,11 @@ export class Delivery {
       onTaken();
     });
   }
+}
+
+function trimmed({ first }: LogPage): CallFailure {
+  const text = `the entries below ${first} are trimmed, and no snapshot stands for them; the follower has missed some`;
+  return { status: "thrown", error: new PlogError("TRIMMED", text) };
 }
 
 function foreign(index: number): CallFailure {

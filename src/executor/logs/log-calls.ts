@@ -8,6 +8,7 @@ import {
   type Log,
   type LogHead,
   logOf,
+  type Trim,
 } from "../../values/structures/log.ts";
 import type { Call, CallFailure, CallOutcome } from "../call.ts";
 import { PURPOSE } from "../../values/purpose.ts";
@@ -69,6 +70,11 @@ export class LogCalls {
   append(key: Key, append: Append, done: Done<Appended>): void {
     const run = (keyspace: Keyspace): Appended => logOf(keyspace, key).append(append, circumstancesOf(keyspace, key));
     this.#submit({ keys: [key], access: "write", bytes: append.entry.length, run }, done);
+  }
+
+  trim(key: Key, trim: Trim, done: Done<number>): void {
+    const run = (keyspace: Keyspace): number => logOf(keyspace, key).trim(trim, keyspace.nowMs);
+    this.#submit({ keys: [key], access: "write", run }, done);
   }
 
   /** A strong read of up to `count` entries. */

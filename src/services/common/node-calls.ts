@@ -47,6 +47,7 @@ const KINDS = [
   "list-notes",
   "usage",
   "load",
+  "turns",
 ] as const;
 export type CallKind = (typeof KINDS)[number];
 

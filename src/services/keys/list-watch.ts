@@ -37,8 +37,8 @@ function* answerNotes({ service, layout }: KeysHost, request: z.infer<typeof req
 
 export class ListWatch {
   readonly name: string;
-  /** A member of the previous release has answered, which keeps no notes for a range. */
-  lacksNotes = false;
+  /** A member has answered without a place for its notes. */
+  #lacksNotes = false;
   readonly #host: KeysHost;
   readonly #places = new Map<string, NotesPlace>();
   /** The keys that were read, with the state before the moment. */
@@ -53,7 +53,7 @@ export class ListWatch {
   onAnswers(answers: readonly Answer[]): void {
     for (const answer of answers) {
       const place = "notes" in answer ? answer.notes : undefined;
-      if (place === undefined) this.lacksNotes = true;
+      if (place === undefined) this.#lacksNotes = true;
       else this.#places.set(JSON.stringify([place.node, place.group, place.id]), place);
     }
   }
@@ -92,7 +92,7 @@ export class ListWatch {
   /** Null: a member has lost its notes, or does not answer. */
   *takeNotes(): Task<readonly Key[] | null> {
     const all = yield* waitForAll<Noted | null>([...this.#places.values()].map((place) => this.#ask.bind(this, place)));
-    if (this.lacksNotes || all.some((one) => (one?.keys ?? null) === null)) return null;
+    if (this.#lacksNotes || all.some((one) => (one?.keys ?? null) === null)) return null;
     return [...new Set(all.flatMap((one) => one?.keys ?? []))];
   }
 

@@ -1,7 +1,6 @@
 /** Lists the spans that a transaction has read once more, at members that note all further changes within them (L12). */
 import { databaseOf, type Key, rawKey } from "../../base/key.ts";
 import type { Clock } from "../../base/clock.ts";
-import { PROTOCOL_19, releasesWith } from "../../base/levels.ts";
 import { runTask, type Task, waitForAll } from "../../base/task.ts";
 import type { ListProblem } from "../../executor/lists/list-loads.ts";
 import { DOUBTFUL, type NameSpan, restOf } from "../../replica/group-names.ts";
@@ -11,8 +10,6 @@ import { MOST_NAMES } from "./questions.ts";
 const SPANS_AT_ONCE = 32;
 /** For doubtful keys, and so that the answer reaches the end of an unchanged span. */
 const SPARE_NAMES = 16;
-
-export const NEEDS_UPGRADE = `a range in a transaction needs ${releasesWith(PROTOCOL_19)} at all nodes; upgrade them`;
 
 /** A span, and the keys that a transaction has found there. */
 export interface ReadSpan {
@@ -44,9 +41,9 @@ export function* listNoted(
     const tasks = reads.slice(from, from + SPANS_AT_ONCE).map((read) => listSpan(clusterKeys, read, watch.name));
     const some = yield* waitForAll<SpanList | ListProblem>(tasks.map((task) => (done) => runTask(clock, task, done)));
     for (const list of some) {
-      if ("code" in list || watch.lacksNotes) {
+      if ("code" in list) {
         clusterKeys.unwatch(watch);
-        return "code" in list ? list : { code: "ERR", message: NEEDS_UPGRADE };
+        return list;
       }
       lists.push(list);
     }

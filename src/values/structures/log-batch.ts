@@ -20,17 +20,39 @@ export class RefusedAppend extends Error {
 }
 
 /** An empty word stands for an option that is not given. */
-export function wordsOfAppend({ entry, requestId, after, expectedIndex }: Append): string[] {
-  return [entry, requestId ?? "", String(after ?? ""), String(expectedIndex ?? "")];
+export function wordsOfAppend({ entry, requestId, after, expectedIndex, maxLength }: Append): string[] {
+  return [entry, requestId ?? "", String(after ?? ""), String(expectedIndex ?? ""), String(maxLength ?? "")];
 }
 
-export function appendOf([entry = "", requestId, after, expectedIndex]: readonly string[]): Append {
+export function appendOf([entry = "", requestId, after, expectedIndex, maxLength]: readonly string[]): Append {
   return {
     entry,
     requestId: requestId || undefined,
     after: after ? Number(after) : undefined,
     expectedIndex: expectedIndex ? Number(expectedIndex) : undefined,
+    maxLength: maxLength ? Number(maxLength) : undefined,
   };
+}
+
+/** An append with a request id, without its entry. */
+export type Request = readonly [key: Key, append: Omit<Append, "entry">];
+
+/** The log that knows a request id, and the index of its entry. "forgotten": see `Appended`. */
+export type EarlierTry = readonly [key: Key, index: number | "forgotten"];
+
+/** One known id is enough, and the entries do not count: a transaction may compute others when it sees its first commit (A5). */
+export function findEarlierTry(requests: readonly Request[], keyspace: Keyspace): EarlierTry | null {
+  let forgotten: EarlierTry | null = null;
+  for (const [key, append] of requests) {
+    try {
+      const index = keyspace.kindOf(key) === "log" ? logOf(keyspace, key).earlierTry(append) : null;
+      if (typeof index === "number") return [key, index];
+      if (index !== null) forgotten ??= [key, index];
+    } catch (error) {
+      if (error !== PAGE_MISS) throw error; // otherwise the run is void, and goes on to find its other pages (C8)
+    }
+  }
+  return forgotten;
 }
 
 /** What shows that the logs have lost no id of a batch since its first try that may be applied (A4). */
@@ -53,18 +75,18 @@ export interface BatchNumbers {
 
 /**
  * Judges the appends among `writes` by the logs before the batch, and changes nothing. For a repetition, it returns the first index
- * of each write that has a request id. "conflict": an entry would miss its expected index. Throws RefusedAppend.
+ * of each write that has a request id. `misplaced`: an entry of that log would miss its expected index. Throws RefusedAppend.
  */
 export function recallAppends(
   writes: readonly (readonly [type: string, key: Key, words: readonly string[]])[],
   proof: Proof | undefined,
   keyspace: Keyspace,
   onThrown: (key: Key) => void,
-): BatchNumbers | Unproven | "new" | "conflict" {
+): BatchNumbers | Unproven | "new" | { readonly misplaced: Key } {
   const lasts = new Map<Key, number>();
   const keysOfNew: Key[] = [];
   let numbers: (string | null)[] | null = null;
-  let hasConflict = false;
+  let misplaced: Key | null = null;
   let hasMissed = false;
   for (const [at, [type, key, words]] of writes.entries()) {
     if (type !== "logs.append") continue;
@@ -73,7 +95,7 @@ export function recallAppends(
       const log = logOf(keyspace, key);
       const index = (lasts.get(key) ?? log.head.last) + 1;
       lasts.set(key, index);
-      hasConflict ||= index !== (append.expectedIndex ?? index);
+      if (index !== (append.expectedIndex ?? index)) misplaced ??= key;
       const earlier = log.recall(append);
       if (typeof earlier === "string") throw new RefusedAppend(earlier);
       if (earlier !== null) (numbers ??= writes.map(() => null))[at] = String(earlier);
@@ -88,7 +110,7 @@ export function recallAppends(
   }
   // The run is void. Most requests are new, so the writes run, and the next run has their pages too (C8).
   if (hasMissed) return "new";
-  if (numbers === null) return unproven(keysOfNew, proof, keyspace) ?? (hasConflict ? "conflict" : "new");
+  if (numbers === null) return unproven(keysOfNew, proof, keyspace) ?? (misplaced === null ? "new" : { misplaced });
   if (keysOfNew[0] === undefined) return { numbers };
   onThrown(keysOfNew[0]);
   throw new RefusedAppend("partial");

@@ -1,6 +1,6 @@
 /**
- * The log of an entity: entries with the indexes 1, 2, 3 and so on, and the application's latest snapshot. Invariant:
- * the snapshot covers every trimmed entry. Decision 0015 has the reasons.
+ * The log of an entity: entries with the indexes 1, 2, 3 and so on, and the application's latest snapshot. A checkpoint
+ * trims only entries that its snapshot covers (decision 0015). `trim` removes entries without one.
  *
  * The stored format is permanent. Each number has 6 bytes, big-endian.
  *
@@ -47,14 +47,14 @@ const FIELDS = {
 type Field = keyof typeof FIELDS;
 
 /** A request id is remembered at least this long, and until its entry is trimmed. */
-export const REQUEST_MEMORY_MS = 600_000;
+export const REQUEST_MEMORY_MS = 86_400_000;
 /** An upload that has been silent this long gives way to another one. */
 export const UPLOAD_SILENCE_MS = 10_000;
 /** The times of two nodes, or of a node and its client, differ by less, unless clocks are reported as wrong. */
 const CLOCK_ERROR_MS = 2000;
 /** More than one, so that appends forget ids faster than they add them. */
 const FORGOTTEN_PER_APPEND = 2;
-const FORGOTTEN_PER_CHECKPOINT = 1000;
+const FORGOTTEN_PER_TRIM = 1000;
 
 export interface LogHead {
   /** Random: a log that is deleted and created again has another id. 0: the log does not exist. */
@@ -75,6 +75,8 @@ export interface Append {
   readonly after?: number | undefined;
   /** The only index that the entry may get. */
   readonly expectedIndex?: number | undefined;
+  /** The log keeps only so many of its newest entries. */
+  readonly maxLength?: number | undefined;
 }
 
 /**
@@ -82,6 +84,12 @@ export interface Append {
  * "reused": the id of the request belongs to another entry.
  */
 export type Appended = number | "conflict" | "forgotten" | "reused";
+
+/** It removes the entries up to an index, or all but the newest ones. */
+export interface Trim {
+  readonly upTo?: number | undefined;
+  readonly maxLength?: number | undefined;
+}
 
 /** What a log needs of its run. */
 interface Circumstances {
@@ -121,10 +129,16 @@ export class Log {
   }
 
   /** What an earlier try of the request has left. Null: the request is new. */
-  recall({ entry, requestId, after, expectedIndex }: Append): Exclude<Appended, "conflict"> | null {
+  recall(append: Append): Exclude<Appended, "conflict"> | null {
+    const known = append.requestId === undefined ? undefined : this.#tree.get(BY_REQUEST + append.requestId);
+    return known === undefined || this.#isSame(known, append.entry) ? this.earlierTry(append) : "reused";
+  }
+
+  /** Like `recall`, whatever entry the earlier try had. */
+  earlierTry({ requestId, after, expectedIndex }: Omit<Append, "entry">): number | "forgotten" | null {
     if (requestId === undefined) return null;
     const known = this.#tree.get(BY_REQUEST + requestId);
-    if (known !== undefined) return this.#isSame(known, entry) ? uint48At(known, 0) : "reused";
+    if (known !== undefined) return uint48At(known, 0);
     const last = this.#get("last");
     if ((expectedIndex ?? (after ?? last) + 1) <= this.#get("forgotten")) return "forgotten";
     // The log has never had the index `after`, so the first try may have gone to a log that is deleted.
@@ -148,7 +162,7 @@ export class Log {
   }
 
   /** Appends a request that `recall` has found to be new. */
-  add({ entry, requestId, expectedIndex }: Append, run: Circumstances): number | "conflict" {
+  add({ entry, requestId, expectedIndex, maxLength }: Append, run: Circumstances): number | "conflict" {
     const index = this.#get("last") + 1;
     if (expectedIndex !== undefined && expectedIndex !== index) return "conflict";
     if (index === 1) {
@@ -164,7 +178,25 @@ export class Log {
       this.#tree.add(BY_REQUEST + requestId, uint48(index) + digestOf(entry));
       this.#tree.add(REQUESTS + uint48(index), uint48(run.nowMs) + requestId);
     }
+    if (maxLength !== undefined) this.#dropEntries(index - maxLength);
     return index;
+  }
+
+  /** Returns the number of removed entries. Their request ids stay until they are old. */
+  trim({ upTo, maxLength = Infinity }: Trim, nowMs: number): number {
+    const count = this.#dropEntries(upTo ?? this.#get("last") - maxLength);
+    this.#forgetRequests(FORGOTTEN_PER_TRIM, nowMs);
+    return count;
+  }
+
+  #dropEntries(index: number): number {
+    const trimmed = this.#get("trimmed");
+    const count = Math.max(0, Math.min(index, this.#get("last")) - trimmed);
+    if (count > 0) {
+      this.#tree.deleteRange(0, count);
+      this.#set("trimmed", trimmed + count);
+    }
+    return count;
   }
 
   /** The id of a request outlives its entry, so it has a digest. Releases before 0.10.0 stored none. */
@@ -218,10 +250,7 @@ export class Log {
     this.#set("snapshot", this.#get("upload"));
     this.#set("snapshotBytes", snapshotBytes);
     this.#set("bytesAtCheckpoint", this.#get("bytes"));
-    const trimmed = Math.max(this.#get("trimmed"), index - keep);
-    this.#tree.deleteRange(0, trimmed - this.#get("trimmed"));
-    this.#set("trimmed", trimmed);
-    this.#forgetRequests(FORGOTTEN_PER_CHECKPOINT, nowMs);
+    this.trim({ upTo: index - keep }, nowMs);
   }
 
   /** The chunks of the snapshot that begin within `bytes` from `offset` on. */

@@ -2,9 +2,10 @@
 import { expect, it } from "vitest";
 import { ClientBackend } from "../../../src/api/client/client-backend.ts";
 import { CLIENT_PROTOCOL, encodeReply, type NodeState, REQUEST_HEAD } from "../../../src/api/client/protocol.ts";
-import { Decoder } from "../../../src/api/client/values.ts";
+import { Decoder } from "../../../src/api/calls/values.ts";
 import type { Clock } from "../../../src/base/clock.ts";
 import { userKey } from "../../../src/base/key.ts";
+import { DEFAULT_CALL_LIMITS } from "../../../src/executor/limits.ts";
 import { encodePieces, FRAME_CLIENT, FRAME_DATA, FrameParser } from "../../../src/net/framing.ts";
 import type { Wire, WireSink } from "../../../src/net/sockets.ts";
 
@@ -99,7 +100,15 @@ class World {
     const [id, isReady] = [request.readUInt32LE(0), !this.cutOff.has(node)];
     const nodes = IDS.map((one) => ({ id: one, address: { host: one, port: 1 }, isDrained: false }));
     const routes = name === "hello" ? { version: 1, nodes, ranges: [{ first: 0, last: 16_383, nodes: IDS }] } : null;
-    const state: NodeState = { node, isReady, wallMs: 0, maxValueBytes: 100, routes, lineage: "one" };
+    const state: NodeState = {
+      node,
+      isReady,
+      wallMs: 0,
+      maxValueBytes: 100,
+      routes,
+      lineage: "one",
+      callLimits: DEFAULT_CALL_LIMITS,
+    };
     if (name === "hello" || name === "ping") return encodeReply(id, [false, state]);
     this.calls.push(`${node} ${name}`);
     return encodeReply(

@@ -14,7 +14,7 @@ it.each([40, 600])("commits none of the %i calls that a failed run has left behi
     const [db, other] = [await sim.connect(), await sim.connect()];
     let runs = 0;
     await db.transaction(async (tx) => {
-      await tx.get("state");
+      await tx.getMany(["state", "other"]);
       if (++runs > 1) return tx.set("result", "of the second run");
       await other.set("state", "changed");
       for (let at = 0; at < count; at++) void tx.set(`stale/${at}`, "of the first run");

@@ -13,15 +13,13 @@ async function client(nodes: readonly string[], requestMs = PATIENT_MS): Promise
   return db;
 }
 
-const [OLDER, BLANK] = [{}, { lineage: null }];
+const BLANK = { lineage: null };
 const [OURS, THEIRS] = [{ lineage: "a" }, { lineage: "b" }];
 
 it.each([
   ["another lineage", [OURS, THEIRS, OURS], ["own", "foreign", "own"]],
   ["a node that does not know its lineage", [OURS, BLANK], ["own", "unknown"]],
   ["any node, while the named one knows no lineage", [BLANK, THEIRS], ["own", "unknown"]],
-  ["the nodes of a rolling upgrade", [OLDER, OURS, OLDER, THEIRS], ["own", "own", "own", "foreign"]],
-  ["an older node after the upgrade", [{ ...OURS, allTellLineage: true }, OLDER], ["own", "foreign"]],
 ])("judges %s", (_name, states, verdicts) => {
   const cluster = new OwnCluster();
   expect(states.map((state, at) => cluster.judge(state, at === 0))).toEqual(verdicts);

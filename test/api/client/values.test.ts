@@ -1,7 +1,7 @@
 // The values of requests survive their way, and no bytes make the decoder do anything but return or throw.
 import * as fc from "fast-check";
 import { expect, it } from "vitest";
-import { Decoder, Encoder, MOST_ITEMS } from "../../../src/api/client/values.ts";
+import { Decoder, Encoder, MOST_ITEMS } from "../../../src/api/calls/values.ts";
 
 const values = fc.anything({ maxDepth: 3, withBigInt: true, stringUnit: "binary" });
 const encode = (value: unknown): Buffer => new Encoder(0, "request").encode(value);

@@ -1,8 +1,6 @@
 // Appends to logs in batches and transactions (A1 to A6), and reading a log newest first.
 import { describe, expect, expectTypeOf, it, onTestFinished, vi } from "vitest";
 import { ExecutorCalls } from "../../../src/api/node/calls.ts";
-import { ClientAnswers } from "../../../src/api/sessions/answers.ts";
-import { NodeStates } from "../../../src/api/sessions/node-state.ts";
 import {
   type NodeBatchOperation,
   type NodeTransaction,
@@ -13,7 +11,7 @@ import {
 } from "../../../src/api/simulation.ts";
 import { Trips } from "../../../src/executor/hosts/trips.ts";
 import { LogCalls } from "../../../src/executor/logs/log-calls.ts";
-import { Log } from "../../../src/values/structures/log.ts";
+import { Log, REQUEST_MEMORY_MS } from "../../../src/values/structures/log.ts";
 import { withSixNodes } from "./six-nodes.ts";
 
 const RESULTS = { results: true } as const;
@@ -38,7 +36,7 @@ async function forget(db: PlogDatabase): Promise<void> {
     keep,
     nowMs,
   ) {
-    completeUpload.call(this, index, bytes, keep, nowMs + 3_600_000);
+    completeUpload.call(this, index, bytes, keep, nowMs + 2 * REQUEST_MEMORY_MS);
   });
   await db.logs.checkpoint("room", (await db.logs.info("room"))?.last ?? 0, "state").finally(() => later.mockRestore());
 }
@@ -117,10 +115,12 @@ describe.each(["node", "client"] as const)("a %s", (kind) => {
 
   test("shares the ids among appends, batches and transactions", async (db) => {
     const inTransaction = (id: string) =>
-      db.transaction(async (tx) => {
-        await tx.increment("count");
-        return tx.logs.append("room", id, { requestId: id });
-      });
+      db
+        .transaction(async (tx) => {
+          await tx.increment("count");
+          return tx.logs.append("room", id, { requestId: id });
+        })
+        .catch((error: unknown) => (error as PlogError).index);
     const ways = [
       (id: string) => db.logs.append("room", id, { requestId: id }),
       async (id: string) => (await db.batch([COUNT, append(id)], RESULTS))?.[1],
@@ -149,7 +149,9 @@ describe.each(["node", "client"] as const)("a %s", (kind) => {
         for (const { key, value, requestId } of appends as ReturnType<typeof append>[])
           await tx.logs.append(key, value, { requestId });
       };
-      await expect(db.transaction(body)).rejects.toMatchObject(INVALID);
+      await expect(db.transaction(body)).rejects.toMatchObject(
+        appends === refused.at(-1) ? INVALID : { code: "REPEATED" },
+      );
     }
     const batchWith = (fields: object) => db.batch([COUNT, { ...append("b"), ...fields }]);
     await expect(batchWith({ key: "count" })).rejects.toMatchObject({ code: "WRONG_TYPE", key: "count" });
@@ -341,27 +343,6 @@ it("reads the entries that a trim leaves while it reads newest first", () =>
     await expect(newest()).rejects.toMatchObject({ code: "FOREIGN" });
   }));
 
-it("names the upgrade that a node of 0.10.0 needs", () =>
-  simulate({ faults: [] }, async (sim) => {
-    const { next } = NodeStates.prototype;
-    const spies = [
-      vi.spyOn(NodeStates.prototype, "next").mockImplementation(function (this: NodeStates, ...values) {
-        const { lineage: _lineage, allTellLineage: _all, ...older } = next.apply(this, values);
-        return older;
-      }),
-      vi
-        .spyOn(ClientAnswers.prototype, "answer")
-        .mockImplementation(() => Promise.reject(new TypeError("not understood"))),
-    ];
-    onTestFinished(() => spies.forEach((spy) => spy.mockRestore()));
-    const db = await sim.connect();
-    const refusal = { ...INVALID, message: expect.stringContaining("upgrade all nodes") };
-    await expect(db.batch([append("a")])).rejects.toMatchObject(refusal);
-    await expect(db.batch([{ type: "logs.append", key: "room", value: "a" }])).rejects.toMatchObject(refusal);
-    spies[1]?.mockRestore();
-    await expect(db.transaction((tx) => tx.logs.append("room", "a"))).rejects.toMatchObject(refusal);
-  }));
-
 it("counts each message once if all six nodes send it, with keys in several groups", () =>
   withSixNodes(async (sim, node) => {
     const counters = ["a", "b", "c"].map((key) => ({ type: "hash.increment", key, field: "room" }) as const);
@@ -374,8 +355,5 @@ it("counts each message once if all six nodes send it, with keys in several grou
     onTestFinished(() => trips.mockRestore());
     for (const indexes of await Promise.all(sim.nodes.map(send))) expect(indexes).toEqual([1, 2, 3, 4, 5, 6, 7, 8]);
     for (const { key } of counters) expect(await node.hash(key).increment("room", 0)).toBe(8n);
-    // A host of 0.10.0 begins with a loop over `checks`, and must throw there (A6).
-    expect(new Set(trips.mock.calls.map(([{ call }]) => "checks" in Object(call.pack?.("whole"))))).toEqual(
-      new Set([false]),
-    );
+    expect(trips).toHaveBeenCalled();
   }));

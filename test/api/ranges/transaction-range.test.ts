@@ -8,7 +8,7 @@ import { ListNotes } from "../../../src/replica/gate/list-notes.ts";
 import { GroupNames } from "../../../src/replica/group-names.ts";
 import { ClusterKeys } from "../../../src/services/keys/cluster-keys.ts";
 import { Flush } from "../../../src/services/keys/flush.ts";
-import { ListWatch } from "../../../src/services/keys/list-watch.ts";
+import { KeyDraft } from "../../../src/api/node/transactions/key-draft.ts";
 import { withSixNodes } from "../library/six-nodes.ts";
 import { text } from "../outcomes.ts";
 import { namesOf, numbered, onBoth, put } from "./both.ts";
@@ -236,15 +236,24 @@ it("lets the commits of a burst wait, so that members keep few notes", async () 
   expect([most, open]).toEqual([96, 0]);
 });
 
-it("writes nothing if a member keeps no notes for ranges, like one of 0.10.0", async () => {
-  const { onAnswers } = ListWatch.prototype;
-  spy(vi.spyOn(ListWatch.prototype, "onAnswers")).mockImplementation(function (this: ListWatch, [first, ...others]) {
-    onAnswers.call(this, [{ ...first, notes: undefined } as never, ...others]);
-  });
+it("does not list again what its run has deleted, and sees what it writes there afterwards", async () => {
   await simulate({ faults: [] }, async (sim) => {
     const db = await sim.connect();
-    const refusal = { code: "INVALID", outcome: "not-applied", message: expect.stringContaining("0.11.0") as unknown };
-    await expect(enter(db, "room/", "ann")).rejects.toMatchObject(refusal);
-    expect(await db.has("room/ann")).toBe(false);
+    const keys = Array.from({ length: 30 }, (_, at) => `job/${10 + at}`);
+    await db.batch(keys.map((key) => ({ type: "put", key, value: "" })));
+    const steps = spy(vi.spyOn(KeyDraft.prototype, "step"));
+    const taken = await db.transaction(async (tx) => {
+      const take = async (reverse: boolean): Promise<string> => {
+        const key = String((await tx.range({ prefix: "job/", limit: 1, reverse }).toArray())[0]?.key);
+        await tx.delete(key);
+        return key;
+      };
+      const all = [];
+      for (let at = 0; at < 30; at++) all.push(await take(at >= 20));
+      await tx.set("job/15", "");
+      return [...all, await take(true), await take(false)];
+    });
+    expect(taken).toEqual([...keys.slice(0, 20), ...keys.slice(20).reverse(), "job/15", "undefined"]);
+    expect(steps.mock.calls.length).toBeLessThan(6 * keys.length);
   });
 });

@@ -158,15 +158,23 @@ async function inBatch(db: PlogDatabase, { id, room, after, isCopied }: Message)
   return [results[0], results[1], results[2]];
 }
 
-/** A repetition does not learn that it is one, so it shows only its index. */
 function inTransaction(db: PlogDatabase, { id, room, after, isCopied }: Message): Promise<Sent> {
-  return db.transaction(async (tx: NodeTransaction): Promise<Sent> => {
-    const [index, times] = await Promise.all([
-      tx.logs.append(room, id, { requestId: id, after }),
-      tx.hash(`times/${room}`).increment(id),
-      tx.increment(`total/${room}`),
-      isCopied && tx.logs.append("copies", id, { requestId: id }),
-    ]);
-    return [index ?? 0, null, times === 1n ? times : null];
-  });
+  return db
+    .transaction(async (tx: NodeTransaction): Promise<Sent> => {
+      const [index, times] = await Promise.all([
+        tx.logs.append(room, id, { requestId: id, after }),
+        tx.hash(`times/${room}`).increment(id),
+        tx.increment(`total/${room}`),
+        isCopied && tx.logs.append("copies", id, { requestId: id }),
+      ]);
+      return [index ?? 0, null, times];
+    })
+    .catch((error: unknown): Sent => {
+      if (error instanceof PlogError && error.code === "REPEATED" && error.key === room)
+        return [error.index ?? 0, null, null];
+      // The other log has answered first, and its index says nothing about the room.
+      if (error instanceof PlogError && error.code === "REPEATED")
+        throw new PlogError("UNKNOWN", error.message, "unknown");
+      throw error;
+    });
 }

@@ -13,7 +13,7 @@ const MUTANTS = [
   {
     name: "transaction-commits-repetition",
     rule: "A5",
-    apply: around(TransactionAppends, "isRepetition", () => false),
+    apply: around(TransactionAppends, "repetition", () => null),
   },
 ];
 

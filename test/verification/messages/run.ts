@@ -3,7 +3,7 @@
  * chooses what the operator does meanwhile. Senders repeat messages, their own and those of dead senders.
  */
 import { type PlogDatabase, PlogError } from "../../../src/api/simulation.ts";
-import { Log } from "../../../src/values/structures/log.ts";
+import { Log, REQUEST_MEMORY_MS } from "../../../src/values/structures/log.ts";
 import { oneOf } from "../draw.ts";
 import { all, around } from "../swarm/mutants/replaced.ts";
 import { Chat, type Message, orNull, ROOMS } from "./chat.ts";
@@ -167,7 +167,7 @@ class MessagesRun {
 }
 
 const forgetsAtOnce = around(Log, "completeUpload", (complete, [index, bytes, keep, nowMs]) =>
-  complete(index, bytes, keep, bytes === FORGET.length ? nowMs + 3_600_000 : nowMs),
+  complete(index, bytes, keep, bytes === FORGET.length ? nowMs + 2 * REQUEST_MEMORY_MS : nowMs),
 );
 
 /** `patches` of the product hold during the run. */

@@ -30,7 +30,7 @@ export class Site {
   readonly #around: SimulatedSurroundings;
   readonly #nodes = new Map<Host, SimulatedNode>();
   /** They answer the clients. */
-  readonly #libraries: PlogNode[] = [];
+  readonly libraries: PlogNode[] = [];
   #code: ReturnType<typeof backupCode> | undefined;
   #clients = 0;
 
@@ -59,7 +59,7 @@ export class Site {
   #onOpened(host: Host): void {
     const node = this.#nodes.getOrInsertComputed(host, () => {
       const serving = new SimulatedNode(this.#around, host);
-      this.#libraries.push(new PlogNode(serving));
+      this.libraries.push(new PlogNode(serving));
       return serving;
     });
     node.onOpened();

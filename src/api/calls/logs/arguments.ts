@@ -1,12 +1,13 @@
 /** Checks the arguments of `node.logs`, and converts them to the byte strings of the modules below. */
 import { ownBytesOf } from "../../../buffers/kept-buffers.ts";
 import { clientBytes, type Key, userKey } from "../../../base/key.ts";
+import { PROTOCOL_20 } from "../../../base/levels.ts";
 import { PlogError } from "../../../base/plog-error.ts";
 import { type Bytes, bytesOf } from "../../../callers/bytes.ts";
 import type { Append, Appended } from "../../../values/structures/log.ts";
-import { appendError } from "../../errors.ts";
+import { appendError, upgradeError } from "../../errors.ts";
 import { invalid, MAX_KEY_BYTES } from "../arguments.ts";
-import type { AppendOptions } from "./types.ts";
+import type { AppendOptions, TrimOptions } from "./types.ts";
 
 /** Indexes and ids have 48 bits. */
 export const MAX_NUMBER = 2 ** 48 - 1;
@@ -32,10 +33,10 @@ export function checkLength(name: string, length: number, maxBytes: number): voi
   throw new PlogError("TOO_LARGE", `\`${name}\` has at most ${maxBytes} bytes, not ${length}`, "not-applied");
 }
 
-export const APPEND_NAMES = { expectedIndex: true, requestId: true, after: true } as const;
+export const APPEND_NAMES = { expectedIndex: true, requestId: true, after: true, maxLength: true } as const;
 
 export function checkedAppend(entry: Bytes, options: AppendOptions, maxValueBytes: number): Append {
-  const { expectedIndex, requestId, after } = options;
+  const { expectedIndex, requestId, after, maxLength } = options;
   if (requestId !== undefined && (typeof requestId !== "string" || requestId === ""))
     throw new TypeError("`requestId` is a text that is not empty");
   if (after !== undefined && requestId === undefined) throw new TypeError("`after` needs a `requestId`");
@@ -44,7 +45,20 @@ export function checkedAppend(entry: Bytes, options: AppendOptions, maxValueByte
     expectedIndex: expectedIndex === undefined ? undefined : wholeOf("expectedIndex", expectedIndex, 1),
     requestId: requestId === undefined ? undefined : byteStringOf("requestId", requestId, MAX_REQUEST_ID_BYTES),
     after: after === undefined ? undefined : wholeOf("after", after, 0),
+    // A node of the previous release refuses the field, even without a value.
+    ...(maxLength !== undefined && { maxLength: wholeOf("maxLength", maxLength, 1) }),
   };
+}
+
+export function wordsOfTrim({ upTo, maxLength }: TrimOptions): string[] {
+  if ((upTo === undefined) === (maxLength === undefined))
+    throw new TypeError("a trim takes either `upTo` or `maxLength`");
+  return upTo === undefined ? ["", String(wholeOf("maxLength", maxLength, 0))] : [String(wholeOf("upTo", upTo, 0))];
+}
+
+/** The followers at a node of the previous release rely on a snapshot for each trimmed entry. Throws a PlogError. */
+export function checkMayTrim(level: number): void {
+  if (level < PROTOCOL_20) throw upgradeError("trimming a log");
 }
 
 /** Distinguishes the requests of one batch or transaction. Each log has its own ids. */
@@ -71,11 +85,11 @@ export function bufferOf(byteString: string): Buffer {
   return ownBytesOf(byteString);
 }
 
-export function keyOf(entity: unknown, name = "entity"): Key {
+export function keyOf(prefix: string, entity: unknown, name = "entity"): Key {
   if (typeof entity !== "string" || !entity.isWellFormed()) throw new TypeError(`\`${name}\` is well-formed text`);
-  return userKey(byteStringOf(name, entity, MAX_KEY_BYTES));
+  return userKey(byteStringOf(name, prefix + entity, MAX_KEY_BYTES));
 }
 
-export function entityOf(key: Key): string {
-  return bufferOf(clientBytes(key)).toString();
+export function entityOf(prefix: string, key: Key): string {
+  return bufferOf(clientBytes(key)).toString().slice(prefix.length);
 }

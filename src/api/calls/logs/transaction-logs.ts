@@ -8,9 +8,11 @@ import type { AppendOptions } from "./types.ts";
 /** The logs within a transaction. */
 export class TransactionLogs {
   readonly #caller: Caller;
+  readonly #prefix: string;
 
   /** @internal */
-  constructor(caller: Caller) {
+  constructor(caller: Caller, prefix = "") {
+    this.#prefix = prefix;
     this.#caller = caller;
   }
 
@@ -18,24 +20,35 @@ export class TransactionLogs {
   static readonly callerOf = (logs: TransactionLogs): Caller => logs.#caller;
 
   /**
-   * Appends an entry at the commit, and returns its index. Null: it would not get `expectedIndex`. If the log knows the `requestId`,
-   * the call returns the first index, and the whole transaction writes nothing.
+   * Appends an entry at the commit, and returns its index. If the log knows the `requestId`,
+   * an earlier try was applied: this call and the transaction reject with REPEATED. Transactions that append to one log conflict,
+   * unless they use `tx.batch`.
    *
    * @example
    * ```js
-   * const send = async (tx) => {
-   *   const index = await tx.logs.append("room/7", "hello", { requestId: "ann-1" });
-   *   await tx.increment("messages");
-   *   return index;
-   * };
-   * [await node.transaction(send), await node.transaction(send)]; // => [1, 1]
-   * await node.increment("messages", 0); // => 1n
+   * const send = (tx) => tx.logs.append("room/7", "hello", { requestId: "ann-1" });
+   * await node.transaction(send); // => 1
+   * await node.transaction(send).catch(({ code, outcome, index }) => [code, outcome, index]); // => ["REPEATED", "applied", 1]
    * ```
    */
+  append(
+    entity: string,
+    entry: Bytes,
+    options?: AppendOptions & { readonly expectedIndex?: undefined },
+  ): Promise<number>;
+  /**
+   * The same with a condition. Null: the entry would not get `expectedIndex`.
+   *
+   * @example
+   * ```js
+   * await node.transaction((tx) => tx.logs.append("room/7", "hello", { expectedIndex: 2 })); // => null
+   * ```
+   */
+  append(entity: string, entry: Bytes, options?: AppendOptions): Promise<number | null>;
   async append(entity: string, entry: Bytes, options: AppendOptions = {}): Promise<number | null> {
     checkOptions("append", options, APPEND_NAMES);
     const append = checkedAppend(entry, options, Infinity); // its node knows the limit
-    return indexOf(await this.#caller.ask("logs.append", keyOf(entity), append));
+    return indexOf(await this.#caller.ask("logs.append", keyOf(this.#prefix, entity), append));
   }
 }
 

@@ -6,7 +6,7 @@ export interface AppendOptions {
   readonly expectedIndex?: number | undefined;
   /**
    * Makes the append safe to repeat, at any node: a repetition returns the first index. At most 256 bytes. The log
-   * remembers the id until the entry is trimmed, and for at least 10 minutes. A later repetition appends again, unless
+   * remembers the id until the entry is trimmed, and for at least a day. A later repetition appends again, unless
    * it has `after` or `expectedIndex`.
    */
   readonly requestId?: string | undefined;
@@ -15,7 +15,13 @@ export interface AppendOptions {
    * rejects with UNKNOWN, and does not append again. That does not hold for a log that was deleted and written again.
    */
   readonly after?: number | undefined;
+  /** Trims the log to so many of its newest entries, at least 1. */
+  readonly maxLength?: number | undefined;
 }
+
+/** Which entries a trim removes: all up to this index, or all but so many of the newest. */
+export type TrimOptions =
+  { readonly upTo: number; readonly maxLength?: undefined } | { readonly maxLength: number; readonly upTo?: undefined };
 
 export interface LogInfo {
   /** Differs if the log was deleted and created again. */
@@ -68,13 +74,13 @@ export interface FollowOptions {
 export interface StateMachineOptions {
   /** The logs whose names begin with this text. */
   readonly prefix: string;
-  /** The last index that the database has applied; 0 = none. With `logId`, a log that was created again is noticed. */
+  /** The last index that the database has applied, with the `logId` that it got for that entry; 0 = none. */
   readonly appliedIndex: (entity: string) => AppliedIndex | Promise<AppliedIndex>;
-  /** Applies the entry and stores `index`, both in one transaction. It must have the same effect on every follower. */
+  /** Applies the entry and stores `index` and `logId`, all in one transaction. It must have the same effect on every follower. */
   readonly apply: (entity: string, index: number, entry: Buffer, logId: number) => unknown;
   /** The entity's present state, at most 256 MiB. Without it, this follower makes no checkpoints. */
   readonly snapshot?: ((entity: string) => Bytes | Promise<Bytes>) | undefined;
-  /** Replaces the entity's state and stores `index`, both in one transaction. */
+  /** Replaces the entity's state and stores `index` and `logId`, all in one transaction. */
   readonly restore?: ((entity: string, index: number, snapshot: Buffer, logId: number) => unknown) | undefined;
   /** Gets errors that waiting does not cure. The log is tried again later. Default: a warning of the process. */
   readonly onError?: ((error: unknown, entity: string) => void) | undefined;
@@ -88,7 +94,8 @@ export interface StateMachineOptions {
   readonly rescanMs?: number | undefined;
 }
 
-export type AppliedIndex = number | { readonly index: number; readonly logId: number };
+/** The `logId` 0 stands for any log, so a log that was deleted and written again may go unnoticed. */
+export type AppliedIndex = 0 | { readonly index: number; readonly logId: number };
 
 /** Feeds logs into an application's database. `node.logs.stateMachine` starts one. */
 export interface StateMachine {
@@ -99,7 +106,8 @@ export interface StateMachine {
    * @example
    * ```js
    * let applied = 0;
-   * const machine = node.logs.stateMachine({ prefix: "orders", appliedIndex: () => applied, apply: () => applied++ });
+   * const apply = (entity, index, entry, logId) => (applied = { index, logId });
+   * const machine = node.logs.stateMachine({ prefix: "orders", appliedIndex: () => applied, apply });
    * await node.logs.append("orders", "tea");
    * await machine.sync("orders"); // => 1
    * ```

@@ -8,6 +8,7 @@ import { SpanGuard } from "../../../executor/lists/span-guard.ts";
 import type { Loaded } from "../../../executor/transactions/commits.ts";
 import { sleep } from "../../../services/common/timers.ts";
 import { listNoted, type ReadSpan, type SpanList } from "../../../services/keys/noted-spans.ts";
+import { entriesIn, sortedKeys } from "../../../storage/sorted-keys.ts";
 import type { KeyState } from "../../../values/content.ts";
 import { isFound, type RangedRun } from "./run-ranges.ts";
 
@@ -21,19 +22,22 @@ type Confirm = (guard: SpanGuard) => Promise<readonly Key[]>;
 export class RangeCheck {
   readonly #run: RangedRun;
   readonly #reads: readonly ReadSpan[];
+  readonly #unread: readonly Key[];
 
-  constructor(run: RangedRun, reads: readonly ReadSpan[]) {
+  /** `unread`: keys of the commit that the run may not have loaded. Those within a range become keys of the run, as doubtful ones do. */
+  constructor(run: RangedRun, reads: readonly ReadSpan[], unread: readonly Key[]) {
     this.#run = run;
     this.#reads = reads;
+    this.#unread = unread;
   }
 
   /** Returns what `confirm` does, or null if the keys of a range have changed. */
   async around(confirm: Confirm): Promise<readonly Key[] | null> {
-    const { listings, calls } = this.#run;
+    const { listings, calls, patience } = this.#run;
     const { clock } = calls.host;
     for (let tries = 1; ; tries++) {
       let sinceMs = 0;
-      const ending = await listings.inTurn(this.#reads.length, () => {
+      const ending = await listings.inTurn(this.#reads.length, patience, () => {
         sinceMs = clock.tick();
         return this.#try(confirm);
       });
@@ -41,7 +45,7 @@ export class RangeCheck {
       if (tries === MOST_TRIES) return null;
       // Two transactions that write into each other's ranges both fail. One of them must come first.
       const longestMs = Math.min(MOST_PAUSE_MS, (1 + clock.tick() - sinceMs) * 2 ** tries);
-      await sleep(clock, Math.floor(listings.random() * longestMs));
+      await patience.wait(sleep(clock, Math.floor(listings.random() * longestMs)));
     }
   }
 
@@ -62,14 +66,34 @@ export class RangeCheck {
     const guard = new SpanGuard({ notedFor, spans, hasExpired: () => listings.wallMs() >= untilMs });
     try {
       if (!this.areSureKeysFound(lists)) return null;
+      this.doubtUnreadKeys(lists);
       await this.#load(lists.flatMap(({ doubtful }) => doubtful));
-      return this.areFoundKeysLeft(lists) ? await confirm(guard) : null;
+      if (!this.areFoundKeysLeft(lists)) return null;
+      const lost = await confirm(guard);
+      return lost.length > 0 && (await this.#areStillAbsent(lost)) ? "unsure" : lost;
     } catch (error) {
       if (guard.hasFailed && error instanceof PlogError && error.outcome !== "unknown") return "unsure";
       throw error;
     } finally {
       listings.endNotes(notedFor);
     }
+  }
+
+  /** Otherwise another transaction could create such a key between the list and the commit, and nothing would show that. */
+  doubtUnreadKeys(lists: readonly SpanList[]): void {
+    const unread = sortedKeys<true>();
+    for (const key of this.#unread) if (this.#baseOf(key) === null) unread.set(key, true);
+    for (const [at, { span }] of this.#reads.entries())
+      for (const [key] of entriesIn(unread, span)) lists[at]?.doubtful.push(key);
+  }
+
+  /** A collection raises the stamps of absent keys. With their new stamps, the check can be repeated without the function. */
+  async #areStillAbsent(keys: readonly Key[]): Promise<boolean> {
+    const isAbsent = (key: Key): boolean => this.#baseOf(key)?.content === null;
+    if (!keys.every(isAbsent)) return false;
+    for (const key of keys) this.#run.draftOf(key).base = null;
+    await this.#load(keys);
+    return keys.every(isAbsent);
   }
 
   /** Otherwise a list can be incomplete. */

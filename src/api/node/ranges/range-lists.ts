@@ -3,6 +3,7 @@ import { PlogError } from "../../../base/plog-error.ts";
 import { MOST_FILTERS_OF_LIST } from "../../../replica/gate/list-notes.ts";
 import type { NameSpan } from "../../../replica/group-names.ts";
 import type { Services } from "../../../services/services.ts";
+import type { Patience } from "../../calls/patience.ts";
 import type { ExecutorCalls } from "../calls.ts";
 import type { ServingNode } from "../serving.ts";
 import { runListing, type Work } from "./run-listing.ts";
@@ -36,16 +37,17 @@ export class RangeLists {
   }
 
   /** Calls `check` when it may make the members note so many spans. */
-  async inTurn<Result>(count: number, check: () => Promise<Result>): Promise<Result> {
+  async inTurn<Result>(count: number, patience: Patience, check: () => Promise<Result>): Promise<Result> {
     const spans = Math.min(count, MOST_FILTERS_OF_LIST + 1);
-    await new Promise<void>((begin) => {
-      this.#waiting.add({ spans, begin });
-      this.#beginWaiting();
-    });
+    const { promise, resolve: begin }: PromiseWithResolvers<void> = Promise.withResolvers();
+    const place = { spans, begin };
+    this.#waiting.add(place);
+    this.#beginWaiting();
     try {
+      if (this.#waiting.has(place)) await patience.wait(promise);
       return await check();
     } finally {
-      this.#notedSpans -= spans;
+      if (!this.#waiting.delete(place)) this.#notedSpans -= spans;
       this.#beginWaiting();
     }
   }

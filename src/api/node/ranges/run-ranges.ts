@@ -15,7 +15,8 @@ import {
 import { entriesIn, sortedKeys } from "../../../storage/sorted-keys.ts";
 import { type Content, type KeyState, shownKind } from "../../../values/content.ts";
 import type { Keyspace } from "../../../values/keyspace.ts";
-import { countLoaded, failRun, type KeyDraft, type RunState } from "../key-draft.ts";
+import type { Patience } from "../../calls/patience.ts";
+import { countLoaded, failRun, type KeyDraft, type RunState } from "../transactions/key-draft.ts";
 import type { RangeLists } from "./range-lists.ts";
 
 /** What a run holds for a found key, besides its name. */
@@ -23,6 +24,7 @@ const KEY_BYTES = 32;
 
 export interface RangedRun extends RunState {
   readonly listings: RangeLists;
+  readonly patience: Patience;
   readonly drafts: ReadonlyMap<Key, KeyDraft>;
   /** Makes the key one of the run. A new draft begins with `base`, if that is given. */
   draftOf(key: Key, base?: KeyState): KeyDraft;
@@ -42,7 +44,11 @@ interface Earlier {
 interface Range {
   /** Counts the ranges of the run, from 1. */
   readonly rank: number;
+  /** The number of the last write that it sees. */
+  readonly writes: number;
   readonly bounds: NameSpan;
+  /** It has yielded nothing so far. */
+  isEmpty: boolean;
   readonly onlyStrings: boolean;
   readonly found: Set<Key>;
   /** Null before its first page. */
@@ -66,13 +72,27 @@ export class RunRanges {
   readonly #open = new Set<Range>();
   /** The keys for which the run has called a write. */
   readonly #written = sortedKeys<Earlier[]>();
+  /** Those of them that no range has found absent since their last write, each with the number of that write. */
+  readonly #maybePresent = sortedKeys<number>();
+  #writes = 0;
+  /** By `startOf`: a span in which a range has found nothing but deletions of the run. Later ranges from there skip it. */
+  readonly #emptied = new Map<string, NameSpan>();
   /** Around the bounds of all ranges. */
   #hull: NameSpan | null = null;
   #wantsValues = false;
 
   constructor(run: RangedRun) {
     this.#run = run;
-    for (const { key, mayChange } of run.drafts.values()) if (mayChange) this.#written.set(key, []);
+    for (const { key, mayChange } of run.drafts.values()) {
+      if (!mayChange) continue;
+      this.#written.set(key, []);
+      this.#maybePresent.set(key, 0);
+    }
+  }
+
+  /** True if the range of this number has begun. */
+  has(number: number): boolean {
+    return this.#ranges.has(number);
   }
 
   reads(): ReadSpan[] {
@@ -93,6 +113,7 @@ export class RunRanges {
     const { key } = draft;
     const history = this.#written.get(key) ?? [];
     this.#written.set(key, history);
+    this.#maybePresent.set(key, ++this.#writes);
     const rank = this.#ranges.size;
     if (this.#open.size === 0 || this.#hull === null || !isIn(this.#hull, key) || history.at(-1)?.rank === rank) return;
     const shown = show(draft, this.#wantsValues);
@@ -101,10 +122,16 @@ export class RunRanges {
   }
 
   async page(query: PageQuery, number: number): Promise<RangePage> {
-    const { span, limit, needed = Infinity } = query;
-    const range = this.#ranges.get(number) ?? this.#begin(query, number);
+    const { limit, needed = Infinity } = query;
+    const known = this.#ranges.get(number);
+    const range = known ?? this.#begin(query, number);
+    const span = known === undefined ? this.#withoutEmptied(range) : query.span;
+    if (span.low >= span.high) {
+      this.#open.delete(range);
+      return { entries: [], rest: null };
+    }
     const own = Array.from(Iterator.from(entriesIn(this.#written, span)).take(limit), ([key]) => key);
-    const listed = await this.#list(query, range, own.length > 0);
+    const listed = await this.#list({ ...query, span }, range, own.length);
     const lastOwn = own.length === limit ? own.at(-1) : undefined;
     let rest = longerOf(listed.rest, lastOwn === undefined ? null : behind(span, lastOwn));
     const stored = new Map(listed.entries.map((entry) => [entry.key, entry]));
@@ -126,13 +153,38 @@ export class RunRanges {
     }
     this.#run.checkOpen();
     range.read = hullOf(range.read, before(span, rest));
+    if (range.isEmpty) this.#noteEmptied(range, entries[0] === undefined ? rest : from(span, entries[0].key));
+    range.isEmpty &&= entries.length === 0;
     if (rest === null || entries.length >= needed) this.#open.delete(range);
     return { entries, rest };
   }
 
+  /** The range that has found that part empty is confirmed too, so this one need not read it. */
+  #withoutEmptied(range: Range): NameSpan {
+    const { bounds } = range;
+    const emptied = this.#emptied.get(startOf(range));
+    if (emptied === undefined) return bounds;
+    const [rewritten] = entriesIn(this.#maybePresent, emptied);
+    if (rewritten !== undefined) return from(bounds, rewritten[0]);
+    return restOf(bounds, bounds.reverse ? emptied.low : emptied.high);
+  }
+
+  #noteEmptied(range: Range, rest: NameSpan | null): void {
+    this.#emptied.set(startOf(range), before(range.bounds, rest));
+  }
+
   #begin({ span, wants }: PageQuery, number: number): Range {
     const onlyStrings = wants !== "names";
-    const range = { rank: this.#ranges.size + 1, bounds: span, onlyStrings, found: new Set<Key>(), read: null };
+    const rank = this.#ranges.size + 1;
+    const range = {
+      rank,
+      writes: this.#writes,
+      bounds: span,
+      isEmpty: true,
+      onlyStrings,
+      found: new Set<Key>(),
+      read: null,
+    };
     this.#ranges.set(number, range);
     this.#open.add(range);
     this.#hull = hullOf(this.#hull, span);
@@ -140,10 +192,15 @@ export class RunRanges {
     return range;
   }
 
-  /** `hasOwn`: the run may have deleted some of the keys, so the page can need more than it returns. */
-  #list({ span, limit, needed = limit }: PageQuery, { onlyStrings }: Range, hasOwn: boolean): Promise<RangePage> {
+  /** `own`: the run may have deleted so many of the keys, so the page can need more than it returns. */
+  #list({ span, limit, needed = limit }: PageQuery, { onlyStrings }: Range, own: number): Promise<RangePage> {
     const { listings, calls } = this.#run;
-    const query = { span, limit, needed: hasOwn ? limit : needed, wants: onlyStrings ? "values" : "names" } as const;
+    const query = {
+      span,
+      limit,
+      needed: own === 0 ? needed : Math.min(limit, needed + own),
+      wants: onlyStrings ? "values" : "names",
+    } as const;
     return listings
       .within(calls, [span], (services) => readRange(services, query))
       .catch((error: unknown) => failRun(this.#run, error));
@@ -166,6 +223,7 @@ export class RunRanges {
     const earlier = this.#written.get(key)?.find(({ rank }) => rank >= range.rank);
     const shown = await (earlier?.shown ?? show(draft, range.onlyStrings));
     if (draft.base !== null && isFound(draft.base, range.onlyStrings)) this.#onFound(key, range);
+    if (shown === null && (this.#maybePresent.get(key) ?? Infinity) <= range.writes) this.#maybePresent.delete(key);
     if (shown === null || (range.onlyStrings && shown.content === null)) return null;
     return { key, version: draft.version, content: range.onlyStrings ? shown.content : null };
   }
@@ -183,6 +241,16 @@ function show(draft: KeyDraft, withValue: boolean): Promise<Shown> {
     if (kind !== "string" || !withValue) return kind && { content: null };
     return { content: { kind, value: keyspace.parts(key).read(0, Infinity), expiryMs: keyspace.expiryOf(key) } };
   });
+}
+
+/** The same for all ranges that begin at one place, and list the same kind of keys. */
+function startOf({ bounds: { low, high, reverse }, onlyStrings }: Range): string {
+  return `${reverse} ${onlyStrings} ${reverse ? high : low}`;
+}
+
+/** The part of a span from a key on. */
+function from(span: NameSpan, key: Key): NameSpan {
+  return restOf(span, span.reverse ? `${key}\0` : key);
 }
 
 /** The part of a span that follows a key. Null: it is empty. */

@@ -177,6 +177,11 @@ export class Encoder {
   }
 }
 
+/** Arguments as a node would get them. They share no memory with those of the caller. */
+export function copyOfValues(values: readonly unknown[]): unknown[] {
+  return new Decoder(new Encoder(0, "request").encode(values), 0, "request").decode() as unknown[]; // an array stays one
+}
+
 function itemsOfFields(own: number, inherited: number): number {
   return (own + inherited) * MORE_ITEMS.field + (inherited === 0 ? 0 : MORE_ITEMS.prototype);
 }

@@ -1,14 +1,21 @@
 /**
- * Lets the transactions of one node take turns on contested keys. A claim (C4) keeps only other nodes away. A transaction
- * queues for all its keys at once, so no two wait for each other. Safety does not depend on turns.
+ * Lets transactions take turns on contested keys. A transaction queues for all its keys at once, so no two wait for each other.
+ * Safety does not depend on turns.
  */
-import type { Clock } from "../../base/clock.ts";
-import type { Key } from "../../base/key.ts";
+import type { Clock, TimerHandle } from "../../base/clock.ts";
 
 /** A turn ends after this time, because its transaction may itself wait for a call that is queued behind it. */
 const TURN_MS = 1000;
 
-export class KeyTurns {
+/** A place in a queue. */
+export interface Turn {
+  /** Resolves when the turns before it have ended. */
+  readonly ready: Promise<unknown>;
+  /** Ends the turn, or gives its place up. It may be called again. */
+  end(): void;
+}
+
+export class KeyTurns<Key> {
   /** When a transaction last succeeded in its turn. */
   succeededTick = 0;
   readonly #clock: Clock;
@@ -32,21 +39,21 @@ export class KeyTurns {
     return followers === undefined ? run() : new Promise((resolve) => followers.push(() => resolve(run())));
   }
 
-  async during<T>(keys: readonly Key[], run: () => Promise<T>): Promise<T> {
+  /** The turn lasts until `end`. Its owner calls `limit` when it begins to use it. */
+  take(keys: readonly Key[], onEnded?: () => void): Turn & { limit(): void } {
     const followers: (() => void)[] = [];
-    const earlier = keys.map((key) => this.after(key, () => Promise.resolve()));
+    const earlier = new Set(keys.map((key) => this.#followers.get(key)).filter((list) => list !== undefined));
     for (const key of keys) this.#followers.set(key, followers);
-    await Promise.all(earlier);
-    const end = (): void => {
+    const ready = Promise.all(Array.from(earlier, (list) => new Promise<void>((resolve) => list.push(resolve))));
+    let timer: TimerHandle | undefined;
+    const pass = (): void => {
+      timer?.cancel();
+      onEnded?.();
       for (const key of keys) if (this.#followers.get(key) === followers) this.#followers.delete(key);
       for (const follow of followers.splice(0)) follow();
     };
-    const timer = this.#clock.after(TURN_MS, end);
-    try {
-      return await run();
-    } finally {
-      timer.cancel();
-      end();
-    }
+    // The turns behind one that is given up must still wait for those before it.
+    const end = (): void => void ready.then(pass);
+    return { ready, end, limit: () => (timer ??= this.#clock.after(TURN_MS, pass)) };
   }
 }

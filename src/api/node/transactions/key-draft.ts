@@ -1,22 +1,26 @@
 /**
  * One key during one run of a transaction's function: its state at the first use, and the changes on top of it. Nothing
- * leaves the node before the commit, which repeats the changes if the key still has that state.
+ * leaves the node before the commit, which repeats the changes if the key still has that state. An unconditional `set` needs no
+ * state, so it loads the key only if a later call needs it.
  */
-import { assert } from "../../base/assert.ts";
-import type { Key } from "../../base/key.ts";
-import { PlogError } from "../../base/plog-error.ts";
-import { MAX_CALL_BYTES, tooManyBytes } from "../../executor/limits.ts";
-import type { LoadedPage } from "../../executor/pages/pages.ts";
-import type { Loaded } from "../../executor/transactions/commits.ts";
-import { Workspace } from "../../executor/workspace.ts";
-import { type KeyState, shownKind } from "../../values/content.ts";
-import type { Keyspace } from "../../values/keyspace.ts";
-import { decodePage, type Page, PAGE_MISS } from "../../values/structures/tree.ts";
-import { PLAIN_BYTES } from "../../values/structures/tree-split.ts";
-import { renew } from "../../values/write-batch.ts";
-import { thrownError } from "../errors.ts";
-import type { ExecutorCalls } from "./calls.ts";
-import type { Step } from "../calls/structures/common.ts";
+import { assert } from "../../../base/assert.ts";
+import type { Key } from "../../../base/key.ts";
+import { PlogError } from "../../../base/plog-error.ts";
+import { MAX_CALL_BYTES, tooManyBytes } from "../../../executor/limits.ts";
+import type { LoadedPage } from "../../../executor/pages/pages.ts";
+import type { Loaded } from "../../../executor/transactions/commits.ts";
+import { Workspace } from "../../../executor/workspace.ts";
+import { type KeyState, shownKind } from "../../../values/content.ts";
+import type { Keyspace } from "../../../values/keyspace.ts";
+import { decodePage, type Page, PAGE_MISS } from "../../../values/structures/tree.ts";
+import { PLAIN_BYTES } from "../../../values/structures/tree-split.ts";
+import { KEEP_EXPIRY, NO_EXPIRY } from "../../../values/operation.ts";
+import type { Expiry } from "../../calls/arguments.ts";
+import type { CheckedBatch } from "../../calls/batch.ts";
+import { putOf, renew } from "../../../values/write-batch.ts";
+import { thrownError } from "../../errors.ts";
+import type { ExecutorCalls } from "../calls.ts";
+import type { Step } from "../../calls/structures/common.ts";
 
 type KeyStep<Result = unknown> = (keyspace: Keyspace) => Result;
 
@@ -39,15 +43,21 @@ export function failRun(run: RunState, error: unknown): never {
   throw run.failure;
 }
 
+function putStep(key: Key, value: Uint8Array, expiry: Expiry): Step<Keyspace, unknown> {
+  return (keyspace, nowMs) => keyspace.apply(key, putOf(value, expiry(nowMs)));
+}
+
 export class KeyDraft {
   readonly key: Key;
   /** Null until it is loaded. */
   base: KeyState | null = null;
-  isChanged = false;
   /** A write was called, which may not have run yet. */
   mayChange = false;
-  /** Its changes only set a short string, or delete one. */
-  isPlain = false;
+  #isChanged = false;
+  /** The value after changes that only set a short string. Null: they delete one. Undefined: there are other changes. */
+  #plain: Uint8Array | null | undefined;
+  /** It follows the changes, and no step has needed it yet. */
+  #put: { readonly value: Uint8Array; readonly expiry: Expiry } | null = null;
   readonly #run: RunState;
   readonly #pages = new Map<Key, Page>();
   #workspace: Workspace | null = null;
@@ -74,11 +84,53 @@ export class KeyDraft {
   /** Before or after the changes. */
   get hasHeldString(): boolean {
     const before = this.base?.content;
-    return (!!before && shownKind(before.kind) === "string") || this.#setsString;
+    return (!!before && shownKind(before.kind) === "string") || this.#setsString || this.#put !== null;
+  }
+
+  get isWritten(): boolean {
+    return this.#isChanged || this.#put !== null;
+  }
+
+  /** The commit only sets a short string, or deletes one. */
+  get isPlain(): boolean {
+    if (this.#put === null) return this.#plain !== undefined;
+    return this.#put.value.length <= PLAIN_BYTES && (this.base?.content?.kind ?? "string") === "string";
+  }
+
+  /** An unconditional `set`. */
+  put(value: Uint8Array, expiry: Expiry): Promise<unknown> {
+    const keepsExpiry = expiry.ttlMs === undefined && expiry(() => 0) === KEEP_EXPIRY;
+    if (this.#unfinished > 0 || (keepsExpiry && this.#isChanged)) return this.step(putStep(this.key, value, expiry));
+    this.#put = { value, expiry: keepsExpiry ? (this.#put?.expiry ?? expiry) : expiry };
+    return Promise.resolve();
+  }
+
+  /** Adds its changes to a commit. False: they are no data, so the commit must call `repeatOn`. */
+  addTo(commit: CheckedBatch): boolean {
+    if (this.#put !== null) commit.addValue(this.key, this.#put.value, this.#put.expiry);
+    else if (this.#plain === undefined) return false;
+    else commit.addValue(this.key, this.#plain, this.#plain && this.#expiry());
+    return true;
+  }
+
+  #expiry(): Expiry {
+    const expiryMs = this.#expiryMs;
+    const sinceMs = this.#durationSinceMs;
+    if (sinceMs === undefined || expiryMs === NO_EXPIRY) return () => expiryMs;
+    return Object.assign(() => expiryMs, { ttlMs: expiryMs - sinceMs });
   }
 
   /** Steps run in the order of their calls. */
   step<Result>(step: Step<Keyspace, Result>): Promise<Result> {
+    const put = this.#put;
+    if (put === null) return this.#enqueue(step);
+    this.#put = null;
+    // The function was told that this write has succeeded.
+    this.#enqueue(putStep(this.key, put.value, put.expiry)).catch((error: unknown) => (this.#run.failure ??= error));
+    return this.#enqueue(step);
+  }
+
+  #enqueue<Result>(step: Step<Keyspace, Result>): Promise<Result> {
     const run = (): Promise<Result> => this.#step(step);
     const before = this.#unfinished++ === 0 ? null : this.#last;
     const result = before === null ? run() : before.then(run, run);
@@ -92,7 +144,7 @@ export class KeyDraft {
       keyspace.endCommand();
     }
     const lateMs = Math.max(0, keyspace.nowMs - (this.#durationSinceMs ?? Infinity));
-    if (this.isChanged) renew(keyspace, this.key, Math.min(Number.MAX_SAFE_INTEGER, this.#expiryMs + lateMs));
+    if (this.#isChanged) renew(keyspace, this.key, Math.min(Number.MAX_SAFE_INTEGER, this.#expiryMs + lateMs));
   }
 
   async #step<Result>(timed: Step<Keyspace, Result>): Promise<Result> {
@@ -137,16 +189,17 @@ export class KeyDraft {
   #note(step: KeyStep, workspace: Workspace, expiryBeforeMs: number): void {
     const { key } = this;
     const kind = workspace.kindOf(key);
-    this.isChanged = true;
+    this.#isChanged = true;
     this.#setsString = kind === "string";
     this.#expiryMs = workspace.expiryOf(key);
-    this.isPlain = false;
+    this.#plain = undefined;
     const plain = kind === "string" ? workspace.parts(key).plain : null;
     // A long value that has only got another expiry time is not written again.
     if (plain !== null && plain.length > PLAIN_BYTES && plain === this.base?.content?.value) this.#changes = [];
     else if (kind === null || plain !== null) {
       const value = workspace.string(key);
-      this.isPlain = (value?.length ?? 0) <= PLAIN_BYTES && (this.base?.content?.kind ?? "string") === "string";
+      if ((value?.length ?? 0) <= PLAIN_BYTES && (this.base?.content?.kind ?? "string") === "string")
+        this.#plain = value;
       this.#changes = [
         value === null ? (keyspace) => keyspace.delete(key) : (keyspace) => keyspace.setString(key, value),
       ];
