@@ -1,4 +1,5 @@
 /** All profiles of `npm run sim` in one form: those of whole nodes (nodes/, ranges/), and those of one group (swarm/). */
+import { MUST_OCCUR as IN_COMMITS, runCommits } from "./commits/run.ts";
 import { FEATURES } from "./model/operations.ts";
 import { NODE_FAULTS } from "./nodes/faults.ts";
 import { COPY_COUNTS } from "./nodes/joint/copied-files.ts";
@@ -48,6 +49,12 @@ export const SEARCHES: readonly Search[] = [
     runsNodes: true,
     run: (seed) => runRanges(seed),
     mustOccur: (seeds) => (seeds < SEEDS_FOR_ALL.clients ? [] : MUST_OCCUR),
+  },
+  {
+    name: "client-commits",
+    runsNodes: true,
+    run: (seed) => runCommits(seed),
+    mustOccur: (seeds) => (seeds < SEEDS_FOR_ALL.clients ? [] : IN_COMMITS),
   },
   ...PROFILES.map(
     (profile): Search => ({

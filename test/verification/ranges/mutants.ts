@@ -7,7 +7,8 @@ import { DOUBTFUL } from "../../../src/replica/group-names.ts";
 import type { MutantSuite } from "../swarm/mutants/mutant-suite.ts";
 import { around } from "../swarm/mutants/replaced.ts";
 import type { Kill } from "../swarm/mutants/seeds.ts";
-import { BUSY, runRanges } from "./run.ts";
+import type { SeedResult } from "../swarm/run.ts";
+import { BUSY, type RangesPlan, runRanges } from "./run.ts";
 
 const MOST_SEEDS = 60;
 
@@ -40,22 +41,26 @@ const MUTANTS = [
   },
 ];
 
-async function violationOf(seed: number): Promise<string | undefined> {
-  return (await runRanges(seed, BUSY)).violations[0];
+export function clientSuite(
+  name: string,
+  mutants: typeof MUTANTS,
+  run: (seed: number, plan: RangesPlan) => Promise<SeedResult>,
+): MutantSuite<Promise<Kill | null>> {
+  const violationOf = async (seed: number): Promise<string | undefined> => (await run(seed, BUSY)).violations[0];
+  /** A violation that the real code has too says nothing about the mutant. */
+  const kill = async (wanted: string, effort: number, lastSeed = 1): Promise<Kill | null> => {
+    const mutant = mutants.find((one) => one.name === wanted);
+    if (mutant === undefined) throw new Error(`there is no mutant ${wanted}`);
+    const seeds = new Set([lastSeed, ...Array.from({ length: Math.ceil(MOST_SEEDS * effort) }, (_, at) => at + 1)]);
+    for (const [index, seed] of [...seeds].entries()) {
+      const restore = mutant.apply();
+      const violation = await violationOf(seed).finally(restore);
+      if (violation !== undefined && (await violationOf(seed)) === undefined)
+        return { count: index + 1, unit: "seeds", where: `seed ${seed}`, violation, seed };
+    }
+    return null;
+  };
+  return { name, mutants, kill };
 }
 
-/** A violation that the real code has too says nothing about the mutant. */
-async function kill(name: string, effort: number, lastSeed = 1): Promise<Kill | null> {
-  const mutant = MUTANTS.find((one) => one.name === name);
-  if (mutant === undefined) throw new Error(`there is no mutant ${name}`);
-  const seeds = new Set([lastSeed, ...Array.from({ length: Math.ceil(MOST_SEEDS * effort) }, (_, at) => at + 1)]);
-  for (const [index, seed] of [...seeds].entries()) {
-    const restore = mutant.apply();
-    const violation = await violationOf(seed).finally(restore);
-    if (violation !== undefined && (await violationOf(seed)) === undefined)
-      return { count: index + 1, unit: "seeds", where: `seed ${seed}`, violation, seed };
-  }
-  return null;
-}
-
-export const suite: MutantSuite<Promise<Kill | null>> = { name: "client-ranges", mutants: MUTANTS, kill };
+export const suite = clientSuite("client-ranges", MUTANTS, runRanges);

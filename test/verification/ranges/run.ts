@@ -20,11 +20,13 @@ export interface RangesPlan {
   readonly faultyMs: number;
   /** Average pause of a client. */
   readonly thinkMs: number;
+  /** Default: transactions with ranges. */
+  readonly workload?: (world: RangeWorld) => Pick<RangeWorkload, "next" | "finish">;
 }
 
 export const BUSY: RangesPlan = { nodes: 3, jobs: [], faultyMs: 600, thinkMs: 8 };
 
-const PLANS: readonly RangesPlan[] = [
+export const PLANS: readonly RangesPlan[] = [
   BUSY,
   { nodes: 3, jobs: ["flush", "flush"], faultyMs: 2500, thinkMs: 30 },
   { nodes: 3, jobs: ["backup", "flush", "restore"], faultyMs: 0, thinkMs: 60 },
@@ -53,7 +55,7 @@ class Run implements RangeWorld {
   era: number | null = 0;
   readonly #plan: RangesPlan;
   readonly #site: Site;
-  readonly #workload = new RangeWorkload(this);
+  readonly #workload: Pick<RangeWorkload, "next" | "finish">;
   readonly #violations: string[] = [];
   readonly #counts: Record<string, number> = {};
   /** The living clients, each with the end of its work. */
@@ -67,6 +69,11 @@ class Run implements RangeWorld {
     this.#plan = plan;
     this.#site = new Site(seed, plan.nodes);
     this.random = this.#site.random;
+    this.#workload = plan.workload?.(this) ?? new RangeWorkload(this);
+  }
+
+  get nodes(): RangeWorld["nodes"] {
+    return this.#site.libraries;
   }
 
   report(checker: string, text: string): void {

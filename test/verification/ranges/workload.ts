@@ -4,11 +4,12 @@
  */
 import type { PlogClient } from "../../../src/api/client/client.ts";
 import type { Random } from "../../../src/base/random.ts";
-import type { NodeTransaction } from "../../../src/index.ts";
+import type { NodeTransaction, PlogNode } from "../../../src/index.ts";
 import { oneOf } from "../draw.ts";
 
 export interface RangeWorld {
   readonly random: Random;
+  readonly nodes: readonly PlogNode[];
   /** Rises with each flush and restore. Null: one of them may take effect at any time. */
   readonly era: number | null;
   report(checker: string, text: string): void;
