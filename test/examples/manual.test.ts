@@ -17,6 +17,7 @@ const TESTED_ELSEWHERE = [
   "docs/use/ioredis.md",
   "docs/use/node-redis.md",
   "docs/use/guide.md",
+  "docs/use/modelling.md",
   "docs/operate/deploy.md",
 ];
 const BLOCKS = projectPaths()
