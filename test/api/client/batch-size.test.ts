@@ -1,8 +1,8 @@
 // A batch with too many operations is refused before anything is sent or changed.
 import { expect, it, onTestFinished, vi } from "vitest";
-import { MOST_OPERATIONS, MOST_PART_OPERATIONS } from "../../src/api/calls/batch-size.ts";
-import { Connection } from "../../src/api/client/connection.ts";
-import { type NodeBatchOperation, simulate } from "../../src/api/simulation.ts";
+import { MOST_OPERATIONS, MOST_PART_OPERATIONS } from "../../../src/api/calls/batch-size.ts";
+import { Connection } from "../../../src/api/client/connection.ts";
+import { type NodeBatchOperation, simulate } from "../../../src/api/simulation.ts";
 
 const REFUSED = { code: "TOO_LARGE", outcome: "not-applied", message: expect.stringContaining("at most") as string };
 
