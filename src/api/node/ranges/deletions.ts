@@ -61,13 +61,21 @@ export class Deletion {
   }
 
   async #delete(keys: readonly Key[]): Promise<void> {
-    let blind = await this.#blindly(keys);
-    for (let tries = 1; blind.status === "lost" && tries < BLIND_TRIES; tries++) blind = await this.#blindly(keys);
-    if (blind.status === "unknown") throw new PlogError("UNKNOWN", blind.message, "unknown");
-    if (blind.status === "ok") {
-      this.#count += blind.deleted;
-      await this.#oneByOne(await this.#inRuns(blind.structures));
-    } else await this.#oneByOne(this.#fence === null ? keys : await this.#inRuns(keys));
+    let left = keys;
+    while (left.length > 0 && !this.#isFenced) {
+      let blind = await this.#blindly(left);
+      for (let tries = 1; blind.status === "lost" && tries < BLIND_TRIES; tries++) blind = await this.#blindly(left);
+      if (blind.status === "unknown") throw new PlogError("UNKNOWN", blind.message, "unknown");
+      if (blind.status === "ok") {
+        this.#count += blind.deleted;
+        return this.#oneByOne(await this.#inRuns(blind.structures));
+      }
+      if (this.#fence === null) return this.#oneByOne(left);
+      // Most reasons to decline pass, so only a part is loaded before the next try.
+      const part = left.slice(0, this.#runKeys);
+      left = left.slice(part.length);
+      await this.#oneByOne(await this.#inRuns(part));
+    }
   }
 
   #blindly(keys: readonly Key[]): Promise<BlindDeletion> {
