@@ -30,8 +30,6 @@ export interface CommitOptions {
   readonly largeKeys: number;
   /** Staging writes the primary key once more. From this size of its intent on, that costs more than a second flush (T23). */
   readonly stagedBytes: number;
-  /** A batch with calls of other nodes is staged if its reads need at most so many intents, where flushes are quick or slow (H3). */
-  readonly guestLooks: { readonly quick: number; readonly slow: number };
 }
 
 export const DEFAULT_COMMITS: CommitOptions = {
@@ -48,7 +46,6 @@ export const DEFAULT_COMMITS: CommitOptions = {
   recordBytes: 16 << 10,
   largeKeys: 2048,
   stagedBytes: 64 << 10,
-  guestLooks: { quick: 0, slow: 128 },
 };
 
 // ---- time (C31), in parts of `timeouts.requestMs`
@@ -130,7 +127,7 @@ export const MOST_BYTES_BY_SHARES = 1 << 20;
  * It counts up to `mostFactor`, so that one stall is not enough. A node then sends `firstKeys` keys, and `keysForMeeting`
  * more for each one that meets a call of another node, up to `mostKeys` or the keys of `mostCalls` calls. It stops `lastingTicks`
  * after its last such call, or after `firstTicks` without one. When the keys are used up, it stops for `pauseTicks`, which grow unless
- * the trial had `provingMeetings`. A batch has at most `bytes` of arguments, and `oldBytes` of loaded values.
+ * the trial had `provingMeetings`. A batch of unrelated calls has at most `bytes` of arguments, and `oldBytes` of loaded values.
  */
 export const GATHERING = {
   usualFactor: 2,

@@ -165,17 +165,15 @@ function savedByChecks(branches: readonly Branch[], other: Checks): number {
 /** The keys that a change depends on need intents. Where writes are quick, many of them cost more than a second fsync. */
 function mayStage(commit: CommitFacts, primary: Change, node: NodeFacts): boolean {
   const { branches, hasGuests } = commit;
-  const { checkedKeys, recordBytes, largeKeys, stagedBytes, guestLooks } = node.options;
+  const { checkedKeys, recordBytes, largeKeys, stagedBytes } = node.options;
   if (hasPagesBeside(commit) || branches.length >= largeKeys) return false;
   const needed = branches.filter((one) => !STAGING.isChecked(one));
   if (needed.length < 2) return false;
-  const held = hasGuests ? branches : needed;
-  const isSlow = (): boolean => node.hasSlowDisk() || node.isDistant();
-  const looks = sumOf(held, (one) => (STAGING.isChecked(one) ? 1 + intentBytesOf(one) / BYTES_PER_KEY : 0));
-  if (looks > guestLooks.quick && (looks > guestLooks.slow || !isSlow())) return false;
-  const rosterBytes = sumOf(held, ({ key }) => key.length + LENGTH_BYTES + BASE_BYTES);
+  // The reply of a guest is offered before any check, and could not be taken back (H3).
+  if (hasGuests && needed.length < branches.length) return false;
+  const rosterBytes = sumOf(needed, ({ key }) => key.length + LENGTH_BYTES + BASE_BYTES);
   const primaryBytes = intentBytesOf(primary) + rosterBytes;
   if (rosterBytes > recordBytes || primaryBytes > Math.min(stagedBytes, node.maxEntryBytes())) return false;
   const saved = savedByChecks(branches, STAGING);
-  return saved < checkedKeys || (saved < SLOW_FACTOR * checkedKeys && isSlow());
+  return saved < checkedKeys || (saved < SLOW_FACTOR * checkedKeys && (node.hasSlowDisk() || node.isDistant()));
 }

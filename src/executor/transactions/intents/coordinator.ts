@@ -181,10 +181,9 @@ export class IntentCoordinator {
 
   #newAttempt(request: CommitRequest): IntentCommit {
     const host = this.#host;
-    const { choice, primary, writer, deadlineTick, done, terms } = request;
+    const { branches, choice, primary, writer, deadlineTick, done, terms } = request;
     const { stamp, position } = primary.base;
     const checks = checksOf(choice);
-    const branches = checks === STAGING ? this.stagedBranches(request) : request.branches;
     const mark =
       checks === STAGING ? STAGED : choice.reason === "lists" || branches.some(checks.isChecked) ? HOLDING : "";
     const id = host.name + (++this.#last).toString(36) + mark;
@@ -220,12 +219,6 @@ export class IntentCoordinator {
       refusal: null,
       isConfirmed: false,
     };
-  }
-
-  /** The reply of a guest is offered before any check, and could not be taken back. So its reads get intents (H3). */
-  stagedBranches({ branches, terms }: CommitRequest): readonly Branch[] {
-    if (terms.receipt === undefined) return branches;
-    return branches.map((branch) => (STAGING.isChecked(branch) ? { ...branch, isLook: false } : branch));
   }
 
   /** A small attempt tries the other keys after a loss too, so that the next one knows all keys that it has to claim. */

@@ -6,6 +6,7 @@ import { IntentReads } from "../../../../src/executor/transactions/intents/reads
 import { StagedRecovery } from "../../../../src/executor/transactions/intents/recovery.ts";
 import { Resolutions } from "../../../../src/executor/transactions/intents/resolutions.ts";
 import { Resolver } from "../../../../src/executor/transactions/intents/resolver.ts";
+import { Transactions } from "../../../../src/executor/transactions/transactions.ts";
 import { EntryDraft } from "../../../../src/values/draft.ts";
 import { IGNORE_REPLIES } from "../../../../src/values/keys.ts";
 import type { AnyOperation } from "../../../../src/values/operation.ts";
@@ -26,7 +27,7 @@ class StagingScene extends NodesScene {
   isHeld: (key: Key, operation: AnyOperation) => boolean = () => false;
 
   constructor() {
-    super(3, { tuning: { commits: { ...INTENTS, guestLooks: { quick: 2, slow: 2 } } } });
+    super(3, { tuning: { commits: INTENTS } });
     const node = this.node("n1");
     const write = node.write.bind(node);
     node.write = (...all) => (this.isHeld(all[0], all[1]) ? void this.held.push(() => write(...all)) : write(...all));
@@ -230,7 +231,7 @@ const BY_NAME: Record<string, readonly [rule: string, apply: NodesMutant["apply"
   ],
   "staged-offer-without-read-intent": [
     "H3",
-    around(IntentCoordinator, "stagedBranches", (_original, [{ branches }]) => branches),
+    around(Transactions, "chooseWay", (chooseWay, [commit]) => chooseWay({ ...commit, hasGuests: false })),
     changedLookOfGuest,
   ],
   "staged-before-confirmation": [

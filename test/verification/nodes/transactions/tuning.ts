@@ -16,7 +16,6 @@ export function drawCommits(random: Random): NodeTuning {
       batchKeys: oneOf(random, [3, 1024, 1024]),
       jointKeys: oneOf(random, [2, 4096, 4096]),
       largeKeys: oneOf(random, [4, 1000]),
-      guestLooks: { quick: oneOf(random, [0, 128, 128]), slow: 128 },
       jointCommits: random.chance(0.6),
     },
   };
