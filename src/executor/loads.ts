@@ -118,16 +118,6 @@ export class Loads implements PageSource {
     loadFrom(0);
   }
 
-  /** Loads only the keys without a recent state. */
-  loadPast(keys: readonly Key[], known: { recent(key: Key): KeyState | undefined }, done: () => void): void {
-    const unknown = keys.filter((key) => {
-      const state = known.recent(key);
-      if (state !== undefined) this.put(key, state);
-      return state === undefined;
-    });
-    this.loadKeys(unknown, "past", done);
-  }
-
   /** `missed` has the owner of each page. `done` gets the owners of the missed pages that do not exist. */
   loadPages(missed: ReadonlyMap<Key, Key>, readsAhead: boolean, done: (incomplete: readonly Key[]) => void): void {
     const all = [...(readsAhead ? this.#withNeighbours(missed) : missed)];

@@ -48,7 +48,7 @@ it.each([
   ["NOQUORUM", false],
 ])("a call that is overdue before its commit gets %s, if writes have waited for space: %s", (code, hasAwaitedSpace) => {
   const ended = append(hasAwaitedSpace, () => {
-    vi.spyOn(Loads.prototype, "loadPast").mockImplementation(() => undefined);
+    vi.spyOn(Loads.prototype, "loadKeys").mockImplementation(() => undefined);
   });
   expect(ended).toMatchObject([{ status: "not-applied", code }, "old"]);
 });

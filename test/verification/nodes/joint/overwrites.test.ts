@@ -27,7 +27,7 @@ describe.each([1, 3])("with %i nodes", (nodes) => {
   it("MSET, SETs and a MULTI of them load nothing, and the last write of a key counts", () => {
     withServers(nodes, (scene) => {
       pipe(scene, "MSET a old b old");
-      const load = vi.spyOn(Loads.prototype, "loadPast");
+      const load = vi.spyOn(Loads.prototype, "loadKeys");
       onTestFinished(() => load.mockRestore());
       expect(pipe(scene, "MSET a 1 b 1 c 1 a 2")).toEqual(["OK"]);
       expect(pipe(scene, "SET b 2", "SETEX d 100 2", "SET b 3")).toEqual(["OK", "OK", "OK"]);
