@@ -8,6 +8,7 @@ import { TransientMap } from "../base/transient-map.ts";
 import { areUnrelated, type Batch, haveSameGroups, type Job, type KeyQueue, NO_QUEUES } from "./job.ts";
 import { MAX_BATCH_BYTES } from "./limits.ts";
 import { LENGTH_BYTES } from "./transactions/hidden-keys.ts";
+import { WINDOW } from "./transactions/host.ts";
 import { type CommitOptions, GATHERING, SHARED_ROUND } from "./tuning.ts";
 
 type Sizes = Pick<CommitOptions, "batchCalls" | "batchKeys" | "recordBytes">;
@@ -33,10 +34,6 @@ export class BatchQueue {
   /** A batch holds the key, or jobs wait for it. */
   has(key: Key): boolean {
     return this.#queues.has(key);
-  }
-
-  waitingFor(key: Key): number {
-    return this.#queues.get(key)?.jobs.length ?? 0;
   }
 
   add(job: Job): void {
@@ -209,14 +206,20 @@ function fits(job: Job, batch: Batch, sizes: Sizes): boolean {
   if (isAlone || first.isAlone || call.thread !== first.call.thread) return false;
   const hasRoom = held.length + keys.length <= sizes.batchKeys && bytes + (call.bytes ?? 0) <= MAX_BATCH_BYTES;
   if (!hasRoom || jobs.length >= sizes.batchCalls) return false;
-  // Calls with a common key would otherwise take turns, which costs more than intents.
-  return !isGathered(job) || !areUnrelated(jobs) || keepsShares(job, batch, sizes);
+  if (!isGathered(job)) return true;
+  if (areUnrelated(jobs)) return keepsShares(job, batch, sizes);
+  // Calls with a common key would otherwise take turns. That costs more than intents, as long as those are all placed at once.
+  return held.length + keys.length <= WINDOW || hasRoomForNames(job, batch, sizes);
 }
 
 /** A commit beyond these sizes would take intents. */
-function keepsShares({ call, keys }: Job, { held, bytes }: Batch, { recordBytes }: Sizes): boolean {
+function keepsShares(job: Job, batch: Batch, sizes: Sizes): boolean {
+  return batch.bytes + (job.call.bytes ?? 0) <= GATHERING.bytes && hasRoomForNames(job, batch, sizes);
+}
+
+function hasRoomForNames({ keys }: Job, { held }: Batch, { recordBytes }: Sizes): boolean {
   let nameBytes = (held.length + keys.length) * LENGTH_BYTES;
   for (const { key } of held) nameBytes += key.length;
   for (const key of keys) nameBytes += key.length;
-  return nameBytes <= recordBytes && bytes + (call.bytes ?? 0) <= GATHERING.bytes;
+  return nameBytes <= recordBytes;
 }
