@@ -160,6 +160,7 @@ export function stepsOfUnits(scale, seed) {
     model: models("model --large"),
     "model mutants": models("model --mutants"),
     benchmarks,
+    sweep: one("sweep", 10),
     packages: suite("apps"),
     "suite of Redis": scale < 1 ? quickSuiteOfRedis : suite("redis"),
     "suites of PHP": suite("php"),
@@ -209,6 +210,7 @@ export async function releaseSet(seed) {
     })),
     { step: "upgrades", name: "rolling upgrade", ...vitest(upgrade) },
     ...searches,
+    { step: "sweep", name: "sweep of costs", argv: npm("sweep") },
     ...(await quickSuiteOfRedis()).map(({ part, argv }) => ({
       step: "suite of Redis",
       name: `suite of Redis: ${part}`,

@@ -114,6 +114,7 @@ export class SimulatedServer {
     onAttached: () => void,
     limits: "drawn" | "usual" = "drawn",
     overloadMs = world.plan.isOverloaded === true ? oneOf(world.random, [0, 0, 20]) : undefined,
+    maxValueBytes = MAX_VALUE_BYTES,
   ) {
     const random = (this.#random = new Random(world.random.next32()));
     const code = (this.#code = world.older?.has(id) === true ? (world.older.load(...MODULES) as typeof OWN) : OWN);
@@ -121,12 +122,12 @@ export class SimulatedServer {
     const config = {
       ...world.cluster.configured,
       ...{ clusterId: "sim", nodeId: id, peer: self.peer, users: USERS, mode: "standalone" },
-      storage: { maxValueBytes: MAX_VALUE_BYTES },
+      storage: { maxValueBytes },
       timeouts: { requestMs: world.plan.tuning.requestMs ?? REQUEST_MS, overloadMs },
       limits: {
         maxClients: 100,
         maxPending: limits === "usual" ? 4096 : oneOf(random, [FEW_PENDING, 4096, 4096]),
-        maxOutputBytes: 1 << 20,
+        maxOutputBytes: Math.max(1 << 20, 16 * maxValueBytes),
       },
     } as unknown as ServerConfig;
     const commands = new code.CommandTable(code.COMMANDS);
@@ -298,13 +299,28 @@ export class SimulatedServer {
   }
 }
 
+/** The code of servers that need not be of this checkout, and their longest value. */
+export interface OtherServers {
+  readonly load: (...modules: string[]) => unknown;
+  readonly maxValueBytes: number;
+}
+
 /** Gives each open node a server with the product's defaults, outside a run of a profile. */
-export function attachServers(cluster: SimulatedNodes, random: Random): SimulatedServer[] {
+export function attachServers(cluster: SimulatedNodes, random: Random, other?: OtherServers): SimulatedServer[] {
   const parts = { random, cluster, plan: { tuning: {} }, nowUs: () => cluster.time.nowUs, count: () => undefined };
-  const world = parts as unknown as World;
+  const world = { ...parts, older: other && { has: () => true, load: other.load } } as unknown as World;
   const servers = cluster.hosts.flatMap((host) =>
     host.process?.opened
-      ? new SimulatedServer(world, host, host.process, host.process.opened, () => undefined, "usual")
+      ? new SimulatedServer(
+          world,
+          host,
+          host.process,
+          host.process.opened,
+          () => undefined,
+          "usual",
+          undefined,
+          other?.maxValueBytes,
+        )
       : [],
   );
   cluster.runUntil(() => false, 100);
