@@ -24,6 +24,7 @@ const MUTANTS = [
     }),
   },
   { name: "end-of-run-ignores-request-ids", rule: "A5", apply: around(TransactionAppends, "unsettled", () => []) },
+  { name: "repetition-returns-its-result", rule: "A5", apply: around(TransactionAppends, "repetition", () => null) },
 ];
 
 export const suite = clientSuite("client-commits", MUTANTS, runCommits);

@@ -1,5 +1,4 @@
 /** The rules of appends in batches and transactions (docs/internals/appends.md), each broken on purpose, for `npm run mutants`. */
-import { TransactionAppends } from "../../../src/api/logs/transaction-appends.ts";
 import { Log } from "../../../src/values/structures/log.ts";
 import { around } from "../swarm/mutants/replaced.ts";
 import type { Kill } from "../swarm/mutants/seeds.ts";
@@ -10,11 +9,6 @@ const MOST_SEEDS = 60;
 const MUTANTS = [
   { name: "batch-ignores-request-ids", rule: "A1", apply: around(Log, "recall", () => null) },
   { name: "batch-trusts-any-log", rule: "A4", apply: around(Log, "knowsAllSince", () => true) },
-  {
-    name: "transaction-commits-repetition",
-    rule: "A5",
-    apply: around(TransactionAppends, "repetition", () => null),
-  },
 ];
 
 /** A violation that the real code has too says nothing about the mutant. */
