@@ -167,7 +167,7 @@ describe("bench disk", () => {
       await page.open(pathToFileURL(report).href);
       await page.shows(odd, ".u-legend");
       const painted = `[...document.querySelectorAll("canvas")].filter((one) => one.getContext("2d").getImageData(0, 0, one.width, one.height).data.some(Boolean)).length`;
-      await until("all charts are drawn", async () => (await page.value(painted)) === 9);
+      await until("all charts are drawn", async () => (await page.value(painted)) === 18);
       expect(await page.text()).toMatch(/p99\.99.*file system.*engine, 120 B/s);
       expect(page).toMatchObject({ complaints: [], requests: [pathToFileURL(report).href] });
 
