@@ -3,7 +3,7 @@
 // caught, or null. Exit code 1 means that a mutant survived.
 // @ts-check
 import { join } from "node:path";
-import { readTable, SEEDS_FILE, storeInTable } from "./nightly/results.mjs";
+import { dropFromTable, readTable, SEEDS_FILE, storeInTable } from "./nightly/results.mjs";
 import { npmScript, positiveNumber, printer } from "./options.mjs";
 import { root } from "./steps.mjs";
 
@@ -39,6 +39,8 @@ if (list) {
 }
 
 const seedsFile = join(root, SEEDS_FILE);
+const present = new Set(suites.flatMap((suite) => suite.mutants.map(({ name }) => `${suite.name} ${name}`)));
+dropFromTable(seedsFile, (name) => !present.has(name));
 /** The seed that last caught each mutant. It is tried first. @type {Record<string, number>} */
 const lastSeeds = readTable(seedsFile);
 /** @type {Record<string, number | null>} */

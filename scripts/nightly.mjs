@@ -1,6 +1,6 @@
 // `npm run nightly`: long tests and searches for a given time. nightly/work.mjs lists them, and nightly/schedule.mjs divides
 // the time. The last line of standard output is one JSON object: step -> result. Exit code 1 means that something failed,
-// that nothing was checked, or that a check of the release set has not passed.
+// that nothing was checked, or that a check of a release has not passed.
 // @ts-check
 import { randomInt } from "node:crypto";
 import { appendFileSync, mkdirSync } from "node:fs";
@@ -17,6 +17,8 @@ import { printTable, root, run } from "./steps.mjs";
 const CLOSING_SECONDS = 3;
 /** As in sim.mjs. */
 const SEEDS_PER_UNDECIDED = 2000;
+/** The steps whose units must each pass once between two releases. */
+const DEEP_STEPS = ["long tests", "mutants", "engine mutants", "model", "model mutants", "suite of Redis"];
 /** The result of a step is the first of these that one of its parts has. */
 const RESULTS = ["FAILED", "not reached", "ok", "left out"];
 
@@ -26,9 +28,11 @@ const command = npmScript("nightly", "Runs long tests and searches, and continue
   .option("--only <name>", "run only this step, unit or search")
   .option("--list", "print the units and searches with their last results, and run none")
   .option("--release", "run the checks of a release that have not passed with this code; with --only, repeat those")
+  .option("--deep", "run the mutants, models, long tests and suites that have not passed since the last release")
   .option("--since <commit>", "with --release: keep the checks that have passed with this commit or a later one")
   .option("--dir <path>", `where results and logs are kept, in place of ${RESULTS_FILE} and build/nightly`);
-const { minutes, scale, only, list, release, since, dir, json } = command.parse().opts();
+const { minutes, scale, only, list, release, deep, since, dir, json } = command.parse().opts();
+if (deep && (release || scale !== 1)) command.error("error: --deep excludes --release and --scale");
 const print = printer(json);
 const newSeed = () => randomInt(1e6, 1e9);
 
@@ -48,7 +52,9 @@ const logOf = (/** @type {string} */ name) => join(logs, `${name.replaceAll(/\W+
 const isWanted = (/** @type {{ step: string, name: string }} */ one) => [undefined, one.step, one.name].includes(only);
 
 async function chooseChecks() {
-  const units = (await releaseSet(newSeed())).filter(isWanted);
+  const all = await releaseSet(newSeed());
+  if (!list) stored.keepOnly(all.map(({ name }) => name));
+  const units = all.filter(isWanted);
   if (units.length === 0) command.error(`error: there is no check ${only}; --release --list names them`);
   return { units, searches: [] };
 }
@@ -58,11 +64,13 @@ async function chooseWork() {
   /** @type {import("./nightly/schedule.mjs").Unit[]} */
   const allUnits = [];
   for (const [step, partsOf] of Object.entries(steps)) {
-    if (only !== undefined && only.split(":")[0] !== step) continue;
+    if ((only !== undefined && only.split(":")[0] !== step) || (deep && !DEEP_STEPS.includes(step))) continue;
     for (const { part, ...unit } of await partsOf())
       allUnits.push({ ...unit, step, name: part === undefined ? step : `${step}: ${part}` });
   }
-  const allSearches = await listSearches(scale);
+  const allSearches = deep ? [] : await listSearches(scale);
+  // A smaller scale has other units.
+  if (!list && scale === 1) stored.keepOnly([...allUnits, ...allSearches].map(({ name }) => name));
   if (![...allUnits, ...allSearches].some(isWanted)) {
     const names = new Set([...Object.keys(steps), ...allSearches.map(({ step }) => step)]);
     command.error(`error: there is no step ${only}; choose from ${[...names].join("; ")}`);
@@ -107,7 +115,11 @@ function realHost() {
       if (!hasTooManyUndecided(name, argv, ended.output)) return { ...ended, wasBusy: isBusy };
       return { ...ended, code: 1, output: ended.output.replaceAll("  tolerated:", "  again:") };
     },
-    recall: (name) => stored.recall(name),
+    // For a release, even a model that has not changed runs again.
+    recall: (name) => {
+      const entry = stored.recall(name);
+      return deep && entry !== undefined ? { ...entry, inputs: "" } : entry;
+    },
     keep: (name, entry) => {
       const isNew = entry.at > (stored.recall(name)?.at ?? 0);
       stored.keep(name, entry);
@@ -139,7 +151,7 @@ function summarise(outcomes) {
   const results = steps.map(({ step, counts }) => [step, RESULTS[counts.findIndex((count) => count > 0)]]);
   console.log(JSON.stringify(Object.fromEntries(results)));
   if (having("FAILED").length > 0) process.exitCode = 1;
-  if (!isSuccess(outcomes, release === true)) process.exitCode ??= 1;
+  if (!isSuccess(outcomes, release === true || deep === true)) process.exitCode ??= 1;
 }
 
 const { units, searches } = await (release ? chooseChecks() : chooseWork());
@@ -149,7 +161,9 @@ if (list) {
   if (json) console.log(JSON.stringify(Object.fromEntries(last.map(({ name, result }) => [name, result]))));
   else printTable([["last result", "commit", "seconds", "name"], ...rows]);
 } else {
-  const passed = units.filter(({ name }) => release && only === undefined && stored.hasPassed(name, since));
+  const hasPassed = (/** @type {{ name: string }} */ { name }) =>
+    deep ? stored.hasPassedSinceRelease(name) : release && only === undefined && stored.hasPassed(name, since);
+  const passed = units.filter(hasPassed);
   const open = units.filter((unit) => !passed.includes(unit));
   if (passed.length > 0) print(`${passed.length} of ${units.length} checks have passed in earlier runs`);
   const outcomes = await new Schedule(realHost()).run(open, searches);

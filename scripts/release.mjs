@@ -51,6 +51,7 @@ async function release() {
   git("clean", "--force", "--", recorded); // of an interrupted run
   const commit = git("rev-parse", "--short=8", "HEAD");
   const kept = since === undefined ? [] : ["--since", git("rev-parse", "--verify", `${since}^{commit}`)];
+  await must("deep checks", `node scripts/nightly.mjs --deep --minutes ${minutes}`);
   await must("checks", `node scripts/nightly.mjs --release --minutes ${minutes}`, ...kept);
   await must("binaries", "node scripts/binaries.mjs --if-changed");
   await must("installation", "node test/cli/install.mjs npm");

@@ -3,6 +3,7 @@
 // @ts-check
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 
 /** @typedef {import("./schedule.mjs").Entry & { commit?: string }} Stored */
 
@@ -16,12 +17,23 @@ const CODE = [".", ":!*.md", `:!${RESULTS_FILE}`, `:!${SEEDS_FILE}`, ":!.ci/sani
 /** @type {(file: string) => Record<string, any>} */
 export const readTable = (file) => (existsSync(file) ? JSON.parse(readFileSync(file, "utf8")) : {});
 
+/** @type {(file: string, table: Record<string, unknown>) => void} */
+function writeTable(file, table) {
+  const lines = Object.entries(table).map((row) => row.map((part) => JSON.stringify(part)).join(": "));
+  writeFileSync(`${file}.${process.pid}`, `{\n${lines.sort().join(",\n")}\n}\n`, { flush: true });
+  renameSync(`${file}.${process.pid}`, file);
+}
+
 /** @type {(file: string, name: string, value: unknown) => void} It keeps what other processes have stored meanwhile. */
 export function storeInTable(file, name, value) {
-  const rows = Object.entries({ ...readTable(file), [name]: value });
-  const lines = rows.map((row) => row.map((part) => JSON.stringify(part)).join(": ")).sort();
-  writeFileSync(`${file}.${process.pid}`, `{\n${lines.join(",\n")}\n}\n`, { flush: true });
-  renameSync(`${file}.${process.pid}`, file);
+  writeTable(file, { ...readTable(file), [name]: value });
+}
+
+/** @type {(file: string, isGone: (name: string) => boolean) => void} */
+export function dropFromTable(file, isGone) {
+  const rows = Object.entries(readTable(file));
+  const kept = rows.filter(([name]) => !isGone(name));
+  if (kept.length < rows.length) writeTable(file, Object.fromEntries(kept));
 }
 
 export class Results {
@@ -30,6 +42,8 @@ export class Results {
   #commit;
   /** @type {Record<string, Stored>} */
   #entries;
+  /** @type {string[] | undefined} */
+  #sinceRelease;
 
   /**
    * @param {string} file
@@ -73,8 +87,39 @@ export class Results {
     const { result, commit = CHANGED } = this.#entries[name] ?? {};
     if (result !== "ok" || commit.endsWith(CHANGED) || this.#commit.endsWith(CHANGED)) return false;
     if (this.#git("diff", "--quiet", commit, "HEAD", "--", ...CODE) !== null) return true;
-    /** @type {(earlier: string, later: string) => boolean} */
-    const precedes = (earlier, later) => this.#git("merge-base", "--is-ancestor", earlier, later) !== null;
-    return since !== undefined && precedes(since, commit) && precedes(commit, "HEAD");
+    return since !== undefined && this.#precedes(since, commit) && this.#precedes(commit, "HEAD");
+  }
+
+  /**
+   * True if its last run has passed, on a commit after the last release that the changelog names.
+   * @param {string} name
+   */
+  hasPassedSinceRelease(name) {
+    const { result, commit = CHANGED } = this.#entries[name] ?? {};
+    if (result !== "ok" || commit.endsWith(CHANGED)) return false;
+    return this.#commitsSinceRelease().some((one) => one.startsWith(commit));
+  }
+
+  #commitsSinceRelease() {
+    if (this.#sinceRelease !== undefined) return this.#sinceRelease;
+    const released = /^## [\d.]+, commit (\w+)$/m.exec(readFileSync(join(this.#checkout, "CHANGELOG.md"), "utf8"))?.[1];
+    this.#sinceRelease =
+      this.#git("rev-list", released === undefined ? "HEAD" : `${released}..HEAD`)?.split("\n") ?? [];
+    return this.#sinceRelease;
+  }
+
+  /** @type {(earlier: string, later: string) => boolean} */
+  #precedes(earlier, later) {
+    return this.#git("merge-base", "--is-ancestor", earlier, later) !== null;
+  }
+
+  /**
+   * Drops the results of checks that no longer exist.
+   * @param {readonly string[]} names all present checks of their steps. A name begins with its step.
+   */
+  keepOnly(names) {
+    const stepOf = (/** @type {string} */ name) => name.split(": ")[0];
+    const steps = new Set(names.map(stepOf));
+    dropFromTable(this.#file, (name) => steps.has(stepOf(name)) && !names.includes(name));
   }
 }

@@ -207,6 +207,31 @@ describe("the results", () => {
     const fixed = commit(checkout, "fix.js");
     expect([passed(), passed(tested), passed(fixed)]).toEqual([[], ["ok"], []]);
   });
+
+  it("of deep checks count only if their last run has passed since the previous release", () => {
+    const [checkout, released] = newCheckout();
+    const keep = (name: string, result: "ok" | "FAILED" = "ok"): void =>
+      resultsOf(checkout).keep(name, { result, at: 1, seconds: 1 });
+    keep("old");
+    writeFileSync(join(checkout, "CHANGELOG.md"), `## 2.0.0\n\n## 1.0.0, commit ${released}\n`);
+    commit(checkout, "next.js");
+    for (const name of ["new", "broken"]) keep(name);
+    keep("broken", "FAILED");
+    writeFileSync(join(checkout, "fix.js"), "");
+    keep("uncommitted");
+    commit(checkout, "fix.js");
+    const stored = resultsOf(checkout);
+    const names = ["old", "new", "broken", "uncommitted", "never run"];
+    expect(names.filter((name) => stored.hasPassedSinceRelease(name))).toEqual(["new"]);
+  });
+
+  it("of checks that are gone are dropped, and those of other steps stay", () => {
+    const [checkout] = newCheckout();
+    const names = ["mutants: kept", "mutants: gone", "model: other"];
+    for (const name of names) resultsOf(checkout).keep(name, { result: "FAILED", at: 1, seconds: 1 });
+    resultsOf(checkout).keepOnly(["mutants: kept", "mutants: new"]);
+    expect(names.filter((name) => resultsOf(checkout).recall(name))).toEqual(["mutants: kept", "model: other"]);
+  });
 });
 
 describe("a command", () => {
