@@ -1,6 +1,6 @@
 /** The listings of the users and prefixes that cause the load. */
 import { request } from "./api.js";
-import { bytes, count, rate, shortName } from "./format.js";
+import { bytes, count, keyName, rate, shortName } from "./format.js";
 
 /** @typedef {import("../services/monitoring/cluster-report.ts").LoadReport} LoadReport */
 /** @typedef {import("./listing.js").ListingKind} ListingKind */
@@ -39,8 +39,8 @@ export const LOAD_OF_USERS = {
   async load() {
     const report = await getLoad();
     const most = report.users[0]?.perSecond.requests ?? 0;
-    const rows = report.users.map(({ name, perSecond, total }) => ({
-      id: name,
+    const rows = report.users.map(({ name, perSecond, total }, at) => ({
+      id: String(at),
       cells: [
         shortName(name),
         rateCell(perSecond.requests, most),
@@ -49,7 +49,10 @@ export const LOAD_OF_USERS = {
         count(total.requests),
       ],
     }));
-    return { note: noteOf(report, "The last minute, at all ports of all nodes."), rows };
+    return {
+      note: noteOf(report, "The last minute, at all ports of all nodes. The requests of this console count too."),
+      rows,
+    };
   },
 };
 
@@ -61,10 +64,11 @@ export const LOAD_OF_PREFIXES = {
   async load() {
     const report = await getLoad();
     const most = report.prefixes[0]?.operationsPerSecond ?? 0;
-    const rows = report.prefixes.map(({ prefix, database, operationsPerSecond }) => ({
-      id: `${database} ${prefix}`,
+    const rows = report.prefixes.map(({ prefix, database, operationsPerSecond }, at) => ({
+      id: String(at),
       cells: [
-        (prefix === "" ? "(no / or :)" : prefix) + (database === 0 ? "" : ` (database ${database})`),
+        (prefix === "" ? "(no / or : in the first 127 bytes)" : keyName(new TextEncoder().encode(prefix))) +
+          (database === 0 ? "" : ` (database ${database})`),
         rateCell(operationsPerSecond, most),
       ],
     }));

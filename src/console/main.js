@@ -114,6 +114,7 @@ async function refreshListings() {
 }
 
 function showView() {
+  if (needsLogin) return;
   const view = viewOf(location.hash);
   for (const part of document.querySelectorAll("[data-view]"))
     part.toggleAttribute("hidden", part.getAttribute("data-view") !== view);
@@ -159,9 +160,13 @@ function showNoNews(why) {
   setText(summary, `No news: ${why}. ${remedy}`);
   summary.className = "bad";
   document.body.classList.add("stale");
+  // What the login has shown ends with it. A reload brings the views back.
+  if (needsLogin) for (const part of document.querySelectorAll("[data-view]")) part.replaceChildren();
   if (last === null) return;
   setText(updated, `${last.node} last answered at ${new Date(last.atMs).toLocaleTimeString()}`);
-  for (const part of [copies, find("#zones", HTMLElement)]) setText(part, "");
+  setText(copies, "");
+  if (needsLogin) return;
+  setText(find("#zones", HTMLElement), "");
   const unknown = last.nodes.map((node) => ({ ...node, reachable: true, drained: false, report: null }));
   showNodes({ ...last, nodes: unknown, problems: [], user: { ...last.user, may: [] } }, new Map());
 }

@@ -98,6 +98,8 @@ export type Permit = (words: readonly string[], database?: number) => void;
 export interface Access {
   readonly user: User;
   readonly permit: Permit;
+  /** Shows a request that uses no keys as the last one of its connection. */
+  readonly noteUse: (name: string) => void;
   /** Counts a request on keys for operators. Throws an HttpError for a write whose client may have given it up (P12). */
   readonly begin: (name: string, access: "read" | "write", keys: readonly Key[]) => void;
 }
@@ -113,6 +115,7 @@ export async function accessOf(context: ServerContext, request: IncomingMessage)
       const refusal = client.refusal(login, words, database);
       if (refusal !== null) throw errorOf(refusal);
     },
+    noteUse: (name) => client.noteUse(name),
     begin: (name, access, keys) => {
       const tooOld = access === "write" ? (oldAtArrival ?? context.service?.refusalOfInput()) : null;
       if (tooOld) throw refused(tooOld);

@@ -12,7 +12,6 @@ import { SLOTS } from "../../map/index.ts";
 import { MapError } from "../../node/cluster-map-service.ts";
 import { members, slotsServed } from "../state/cluster-view.ts";
 import type {
-  ClientsReport,
   ClusterReport,
   ContentsReport,
   HotKeysReport,
@@ -23,12 +22,13 @@ import type {
 import type { ClusterQueries } from "../../services/monitoring/cluster-queries.ts";
 import { leastCopies } from "../../services/monitoring/copies.ts";
 import { problemsOfCluster } from "../../services/monitoring/problems.ts";
+import { readableName } from "../monitoring/readable-name.ts";
 import { LOAD_COMMAND, loadReport } from "../monitoring/shown-load.ts";
 import type { ServerContext } from "../state/server-context.ts";
 import type { User } from "../state/users.ts";
 import { accessOf, checkHost, type Permit } from "./access.ts";
 import { absent, badRequest, HttpError } from "./http-error.ts";
-import { eventsReport, slowReport, usersReport } from "./http-operators.ts";
+import { clientsReport, eventsReport, slowReport, usersReport } from "./http-operators.ts";
 import { encodeValue } from "./json-value.ts";
 import { contentsOf } from "./key-contents.ts";
 import { KeyOperations, recovering } from "./key-operations.ts";
@@ -102,7 +102,7 @@ export function clusterRoute(path: string): Route | null {
 /** Answers every request, or closes its connection. */
 export async function respondCluster(
   context: ServerContext,
-  { methods, needs, query = [], run }: Route,
+  { path, methods, needs, query = [], run }: Route,
   target: RequestTarget,
   request: IncomingMessage,
   response: ServerResponse,
@@ -116,7 +116,8 @@ export async function respondCluster(
       throw new HttpError(405, "ERR", `this path has the methods ${allowed}`);
     }
     checkQuery(target, query);
-    const { user, permit } = await accessOf(context, request);
+    const { user, permit, noteUse } = await accessOf(context, request);
+    noteUse(path.split("/")[2] ?? "");
     if (needs !== undefined) permit(needs.split("|"));
     const queries = context.node?.queries;
     if (queries === undefined) throw recovering();
@@ -148,7 +149,7 @@ async function clusterReport({ context, queries, target, user }: Call): Promise<
     node: nodeId,
     atMs: Date.now(),
     user: {
-      name: user.name,
+      name: readableName(user.name),
       role: user.role,
       may: ROUTES.flatMap(({ needs }) => needs ?? []).filter((name) => context.users.mayRun(user, name)),
     },
@@ -157,14 +158,6 @@ async function clusterReport({ context, queries, target, user }: Call): Promise<
     maxKeyBytes: context.limits.maxKeyBytes,
     nodes,
     problems: problemsOfCluster(nodes, Date.now()),
-  };
-}
-
-async function clientsReport({ context }: Call): Promise<ClientsReport> {
-  const answers = [...(await context.clusterClients.ask({ call: "list" }))].sort(([a], [b]) => a.localeCompare(b));
-  return {
-    total: answers.reduce((sum, [, { total = 0 }]) => sum + total, 0),
-    clients: answers.flatMap(([node, { clients = [] }]) => clients.map((client) => ({ node, ...client }))),
   };
 }
 

@@ -1,8 +1,15 @@
-/** The answers about users, slow commands and recent events. http-cluster.ts has their routes, and checks the rights. */
+/** The answers about clients, users, slow commands and recent events. http-cluster.ts has their routes, and checks the rights. */
 import { rulesText } from "../../redis/access/rules.ts";
 import type { ClusterQueries } from "../../services/monitoring/cluster-queries.ts";
-import type { EventsReport, SlowCommand, SlowReport, UsersReport } from "../../services/monitoring/cluster-report.ts";
+import type {
+  ClientsReport,
+  EventsReport,
+  SlowCommand,
+  SlowReport,
+  UsersReport,
+} from "../../services/monitoring/cluster-report.ts";
 import { mergeEvents } from "../../services/monitoring/recent-events.ts";
+import { readableName } from "../monitoring/readable-name.ts";
 import type { ServerContext } from "../state/server-context.ts";
 import { type SlowEntry, visibleWords } from "../state/slow-log.ts";
 import type { User } from "../state/users.ts";
@@ -21,10 +28,20 @@ export async function eventsReport({ queries }: Call): Promise<EventsReport> {
   return { events: mergeEvents(await queries.events()) };
 }
 
+export async function clientsReport({ context }: Call): Promise<ClientsReport> {
+  const answers = [...(await context.clusterClients.ask({ call: "list" }))].sort(([a], [b]) => a.localeCompare(b));
+  return {
+    total: answers.reduce((sum, [, { total = 0 }]) => sum + total, 0),
+    clients: answers.flatMap(([node, { clients = [] }]) =>
+      clients.map((client) => ({ node, ...client, user: client.user && readableName(client.user) })),
+    ),
+  };
+}
+
 /** Without the hashes of passwords, which nobody should read over a shoulder. */
 export function usersReport({ context }: Call): Promise<UsersReport> {
   const users = context.users.all.map(({ name, rules, entry }) => ({
-    name: textOf(name),
+    name: readableName(name),
     isConfigured: entry !== null,
     isOn: rules.isOn,
     needsPassword: rules.passwords !== null,

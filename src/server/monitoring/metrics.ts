@@ -14,6 +14,7 @@ import type { ServerContext } from "../state/server-context.ts";
 import { PLOGDB_VERSION } from "../../services/common/version.ts";
 import { SERVER_COUNTERS } from "../state/server-counters.ts";
 import { shownMemoryLimit } from "./memory-limit.ts";
+import { labelOf } from "./readable-name.ts";
 import { shownLoad } from "./shown-load.ts";
 
 type Kind = "counter" | "gauge";
@@ -95,7 +96,7 @@ function serverMetrics(page: Page, context: ServerContext): void {
 }
 
 function loadMetrics(page: Page, { vitals }: ServerContext, viewer: LoadViewer): void {
-  const { users, prefixes } = shownLoad(vitals.traffic.report(), viewer.rights);
+  const { users, prefixes } = shownLoad(vitals.traffic.report(), viewer.rights, labelOf);
   for (const [field, help] of [
     ["requests", "Requests of each user, at all ports."],
     ["receivedBytes", "Bytes that each user has sent to this node."],

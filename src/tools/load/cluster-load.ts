@@ -26,7 +26,7 @@ export async function clusterLoad(options: AdminOptions, output: Output): Promis
     size(total.sentBytes),
   ]);
   const prefixRows = prefixes.map(({ prefix, database, operationsPerSecond }) => [
-    prefix === "" ? "(no / or :)" : prefix,
+    prefix === "" ? "(no / or : in the first 127 bytes)" : prefix,
     String(database),
     operationsPerSecond.toFixed(1),
   ]);
@@ -40,7 +40,7 @@ export async function clusterLoad(options: AdminOptions, output: Output): Promis
   for (const line of lines) output.line(line);
   if (missing.length === 0) return EXIT.ok;
   output.event("missing", { nodes: missing });
-  output.line(`The load of ${listed(missing)} is missing: no answer, or a release before 0.11.0.`);
+  output.line(`The load of ${listed(missing)} is missing: there was no answer.`);
   return EXIT.failed;
 }
 

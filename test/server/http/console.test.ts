@@ -306,8 +306,34 @@ describe.skipIf(!hasChromium)(`the console in a browser${NO_CHROMIUM}`, () => {
     await page.open(`http://ann:first@127.0.0.1:${cluster.servers[0]?.http?.port}/#keys`);
     await page.shows("As n1 sees it", "#updated");
     await page.shows("0 keys.", "#key-list");
+    await client.must("SET", "salary", "confidential");
+    await enter(page, "filter", "sal");
+    await page.shows("salary", "#key-list");
+    await enter(page, "key", "salary");
+    await page.shows("confidential", "#key");
     await client.must("ACL", "SETUSER", "ann", "resetpass", ">second");
     await page.shows("the password is wrong, or has changed. Reload this page to log in.", "#summary");
+    expect(await page.value("document.body.textContent")).not.toMatch(/salary|confidential/);
+  });
+
+  it("shows names as they are, wraps a long one, and its own connections as in use", async () => {
+    const cluster = await TestCluster.start(1, WITH_SECRET);
+    const client = cluster.connect(0);
+    const user = Buffer.from("jürgen");
+    const prefixes = [String.raw`App\Models\User:`, "می\u200cخواهم/"];
+    for (const name of [user, "n".repeat(2000)]) await client.ask("ACL", "SETUSER", name, "on", ">pw", "~*", "+@all");
+    await client.ask("AUTH", user, "pw");
+    for (let at = 0; at < 20; at++) await client.ask("GET", Buffer.from(`${prefixes[at % 2]}1`));
+    const page = await browser.openPage();
+    await page.open(`http://127.0.0.1:${cluster.servers[0]?.http?.port}/#clients`);
+    await page.shows("jürgen", "#connections");
+    await page.shows("http.clients", "#connections");
+    await page.shows("2,000 characters", "#users");
+    const overflow =
+      "{ const { scrollWidth, clientWidth } = document.querySelector('#users .rows'); scrollWidth - clientWidth }";
+    expect(await page.value(overflow)).toBe(0);
+    await click(page, "#views a", "Load");
+    for (const prefix of prefixes) await page.shows(prefix, "#prefix-load");
   });
 
   it("counts the prefixes anew with each list, in its database, and below a prefix that all keys share", async () => {

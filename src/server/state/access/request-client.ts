@@ -74,11 +74,15 @@ export class RequestClient implements AnyClient {
     return this.#server.clock.tick() - this.#requestTick;
   }
 
+  noteUse(request: string): void {
+    this.#lastRequest = request;
+    this.#requestTick = this.#server.clock.tick();
+  }
+
   /** Counts a request that has passed the gate, and shows it to the monitors. */
   count(name: string, keys: () => readonly Key[]): void {
     const server = this.#server;
-    this.#lastRequest = name;
-    this.#requestTick = server.clock.tick();
+    this.noteUse(name);
     server.counters.commands++;
     if (server.monitors.size > 0) showRequest(this, keys(), server);
   }
