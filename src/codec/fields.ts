@@ -8,7 +8,8 @@ import { type ByteReader, type ByteWriter, OWN_BUFFER_BYTES } from "../base/curs
 import { isDataKey, type Key, rawKey } from "../base/key.ts";
 import { copyOfBytes } from "../base/small-bytes.ts";
 import { type Ballot, NO_BALLOT, type ReplicaId } from "../paxos/ballot.ts";
-import { decodeEntry, type Entry, GENESIS, type RequestId } from "../paxos/entry.ts";
+import { decodeEntry, type Entry, GENESIS } from "../paxos/entry.ts";
+import type { RequestId } from "../paxos/request-list.ts";
 
 /** Limit in characters. A longer text is cut when it is written, and refused when it is read. */
 const MAX_TEXT = 512;

@@ -4,7 +4,8 @@
  */
 import { assert } from "../base/assert.ts";
 import type { Context } from "./context.ts";
-import { type AppliedRequest, type Entry, isExpired, liveValueOf, makeEntry } from "./entry.ts";
+import { type Entry, isExpired, liveValueOf, makeEntry } from "./entry.ts";
+import type { AppliedRequest } from "./request-list.ts";
 import { EntryDraft } from "../values/draft.ts";
 import { type Folded, type KeyInstance, MAX_FOLD } from "./key-instance.ts";
 import { isPlainWrite, type LiveValue, type WriteOutcome } from "../values/operation.ts";

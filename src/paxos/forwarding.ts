@@ -11,7 +11,7 @@ import type { Effects } from "./effects.ts";
 import { hasRoomFor, type KeyInstance, newPending, type PendingOperation } from "./key-instance.ts";
 import { fetchFrom } from "./learner.ts";
 import type { ForwardMessage, ForwardReplyMessage } from "./message.ts";
-import { sameRequest } from "./entry.ts";
+import { sameRequest } from "./request-list.ts";
 import { isTransactional, valueBytes, type WriteOutcome } from "../values/operation.ts";
 import {
   addOperation,

@@ -5,7 +5,8 @@
  */
 import { isDataKey, type Key } from "../base/key.ts";
 import { type Ballot, isBallot, NO_BALLOT, type ReplicaId } from "./ballot.ts";
-import { type AppliedRequest, type Entry, isLikelyLive, type RequestId } from "./entry.ts";
+import { type Entry, isLikelyLive } from "./entry.ts";
+import type { AppliedRequest, RequestId } from "./request-list.ts";
 import type { StateReplyMessage } from "./message.ts";
 import { type AnyOperation, isTransactional, type WriteOutcome } from "../values/operation.ts";
 import type { PLog, VotingRights } from "./plog.ts";

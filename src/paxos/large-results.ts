@@ -3,7 +3,7 @@
  * beyond its round, because it may learn from a later entry that its own was chosen.
  */
 import type { WriteOutcome } from "../values/operation.ts";
-import { type AppliedRequest, isLarge, sameRequest } from "./entry.ts";
+import { type AppliedRequest, isLarge, sameRequest } from "./request-list.ts";
 import type { Folded, PendingOperation } from "./key-instance.ts";
 
 /** Call it for each request of a proposed entry. */

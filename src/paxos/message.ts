@@ -5,7 +5,8 @@
  */
 import type { Key } from "../base/key.ts";
 import type { Ballot, ReplicaId } from "./ballot.ts";
-import type { Entry, RequestId } from "./entry.ts";
+import type { Entry } from "./entry.ts";
+import type { RequestId } from "./request-list.ts";
 import type { AnyOperation, WriteOutcome } from "../values/operation.ts";
 
 /** Phase one: promise to accept nothing below `ballot` at `position`. */

@@ -19,7 +19,7 @@ import { onSubmit } from "./leader.ts";
 import { learn, onChosen, onPersisted } from "./learner.ts";
 import type { Message } from "./message.ts";
 import type { AnyOperation } from "../values/operation.ts";
-import type { RequestId } from "./entry.ts";
+import type { RequestId } from "./request-list.ts";
 import { addOperation, TOO_MANY_WRITES } from "./outcome.ts";
 import { onAccepted, onBehind, onPromise, onSubmitRefused } from "./proposer.ts";
 import { addRead, answerFromPast, onFetch, onStateQuery, onStateReply } from "./reader.ts";

@@ -1,16 +1,6 @@
 /** The list of recent requests in an entry, which makes retries safe (P14). */
-import {
-  type AppliedRequest,
-  carriedBytes,
-  type Entry,
-  type EntryFields,
-  hasRequests,
-  makeEntry,
-  requestBytes,
-  type RequestId,
-  requestsOf,
-  sameRequest,
-} from "./entry.ts";
+import { carriedBytes, type Entry, type EntryFields, hasRequests, makeEntry, requestsOf } from "./entry.ts";
+import { type AppliedRequest, requestBytes, type RequestId, sameRequest } from "./request-list.ts";
 import type { WriteOutcome } from "../values/operation.ts";
 import { isOutline } from "./outline.ts";
 

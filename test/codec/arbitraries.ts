@@ -5,7 +5,8 @@ import { type ControlMessage, RELAY_CHANNELS, SPACES, VOTES } from "../../src/co
 import type { KeyState, AntiEntropyMessage } from "../../src/codec/anti-entropy.ts";
 import { type CollectionMessage, HASH_RANGES, REFUSALS } from "../../src/codec/collection.ts";
 import { type Ballot, isBallot, NO_BALLOT } from "../../src/paxos/ballot.ts";
-import { type Entry, makeEntry, type RequestId } from "../../src/paxos/entry.ts";
+import { type Entry, makeEntry } from "../../src/paxos/entry.ts";
+import type { RequestId } from "../../src/paxos/request-list.ts";
 import type { Message } from "../../src/paxos/message.ts";
 import {
   type Condition,

@@ -4,14 +4,8 @@
  */
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import {
-  type AppliedRequest,
-  carriedBytes,
-  decodeEntry,
-  GENESIS,
-  makeEntry,
-  requestsOf,
-} from "../../src/paxos/entry.ts";
+import { carriedBytes, decodeEntry, GENESIS, makeEntry, requestsOf } from "../../src/paxos/entry.ts";
+import type { AppliedRequest } from "../../src/paxos/request-list.ts";
 import { carryWindow, entryAbove } from "../../src/paxos/window.ts";
 import { entryAt } from "../codec/arbitraries.ts";
 

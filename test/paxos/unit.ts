@@ -4,7 +4,8 @@
  */
 import { type Ballot, NO_BALLOT, ordinaryBallot, type ReplicaId } from "../../src/paxos/ballot.ts";
 import type { Envelope } from "../../src/paxos/effects.ts";
-import { type AppliedRequest, type Entry, makeEntry } from "../../src/paxos/entry.ts";
+import { type Entry, makeEntry } from "../../src/paxos/entry.ts";
+import type { AppliedRequest } from "../../src/paxos/request-list.ts";
 import type { KeyInstance } from "../../src/paxos/key-instance.ts";
 import type { AcceptMessage, Message, PrepareMessage, StateReplyMessage } from "../../src/paxos/message.ts";
 import type { Operation, ReadOutcome, WriteOutcome } from "../../src/values/operation.ts";

@@ -1,6 +1,7 @@
 /** The list of requests in an entry (P14). */
 import { describe, expect, it } from "vitest";
-import { type AppliedRequest, decodeEntry, type Entry, GENESIS, makeEntry, requestsOf } from "../../src/paxos/entry.ts";
+import { decodeEntry, type Entry, GENESIS, makeEntry, requestsOf } from "../../src/paxos/entry.ts";
+import type { AppliedRequest } from "../../src/paxos/request-list.ts";
 import { buildNoop } from "../../src/paxos/fold.ts";
 import { carryWindow, testRequest, WINDOW_BYTES, WINDOW_POSITIONS } from "../../src/paxos/window.ts";
 import { set, Scenario } from "../verification/model/scenario.ts";

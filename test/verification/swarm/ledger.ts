@@ -8,7 +8,8 @@
  * does not use positions and checks the same answers independently.
  */
 import { isUserKey, type Key } from "../../../src/base/key.ts";
-import { type AppliedRequest, type Entry, isAbsent, requestsOf } from "../../../src/paxos/entry.ts";
+import { type Entry, isAbsent, requestsOf } from "../../../src/paxos/entry.ts";
+import type { AppliedRequest } from "../../../src/paxos/request-list.ts";
 import type { ReplicaId } from "../../../src/paxos/ballot.ts";
 import {
   KEEP_EXPIRY,
