@@ -1,17 +1,16 @@
 /**
  * The turn loop. A turn takes all input that one poll of the event loop brought, steps the key instances with it, and
  * ends with one batch for the store and one frame for each peer. Messages that depend on the batch wait until it is
- * durable (P2). A batch that nobody waits for can stay open for some more turns (batch-delay.ts). This file does not
- * deal with handshakes or client protocols.
+ * durable (P2). A batch that nobody waits for can stay open for some more turns (batch-delay.ts). `#run` is the turn.
+ * turn-parts.ts builds what it works with. This file does not deal with handshakes or client protocols.
  */
-import type { Clock, TimerHandle } from "../../base/clock.ts";
+import type { TimerHandle } from "../../base/clock.ts";
 import type { ByteReader } from "../../base/cursor.ts";
 import { isPageKey, isUserKey, type Key } from "../../base/key.ts";
-import type { Sizes } from "../../base/sizes.ts";
-import { TimingWheel } from "../../base/timing-wheel.ts";
+import type { TimingWheel } from "../../base/timing-wheel.ts";
 import type { JointMessage } from "../../codec/joint.ts";
 import type { ReplicaId } from "../../paxos/ballot.ts";
-import { type Context, isAside } from "../../paxos/context.ts";
+import { isAside } from "../../paxos/context.ts";
 import { Effects, SAME_WAKE } from "../../paxos/effects.ts";
 import { readOutcome } from "../../paxos/reader.ts";
 import { NO_EXPIRY, type ReadOutcome } from "../../values/operation.ts";
@@ -20,92 +19,43 @@ import { hasExpired } from "../../paxos/expiry.ts";
 import { forgetVotes } from "../../paxos/fence.ts";
 import { isIdle, type KeyInstance } from "../../paxos/key-instance.ts";
 import { onPersisted } from "../../paxos/learner.ts";
-import type { Message, StateReplyMessage } from "../../paxos/message.ts";
+import type { Message } from "../../paxos/message.ts";
 import { type Input, step } from "../../paxos/step.ts";
-import type { LoadedKey, Store, StoreStats } from "../../storage/store.ts";
+import type { LoadedKey, StoreStats } from "../../storage/store.ts";
 import type { JointRequest } from "../../values/joint-request.ts";
-import type { ChangeListener, Keys } from "../../values/keys.ts";
-import type { ClusterTime } from "../common/cluster-time.ts";
-import type { Counters } from "../common/counters.ts";
-import { FastPath } from "../fast/fast-path.ts";
-import { Gate } from "../gate/gate.ts";
-import { OpenSlots } from "../gate/open-slots.ts";
-import type { HashRanges } from "../gate/ranges.ts";
-import type { SlotNotes } from "../gate/slot-notes.ts";
+import type { ChangeListener } from "../../values/keys.ts";
+import type { FastPath } from "../fast/fast-path.ts";
+import type { Gate } from "../gate/gate.ts";
+import type { OpenSlots } from "../gate/open-slots.ts";
 import { rangeOfBucket } from "../gate/survey.ts";
-import { HeldKeys } from "../joint/held-keys.ts";
-import type { JointKeys } from "../joint/host.ts";
-import { JointCommits } from "../joint/joint-commits.ts";
-import type { StoredLedger } from "../joint/ledger.ts";
+import type { HeldKeys } from "../joint/held-keys.ts";
+import type { JointCommits } from "../joint/joint-commits.ts";
 import { NOTICE_DELAY_TICKS } from "../peers/outbox.ts";
-import type { PeerSessions } from "../peers/peer-sessions.ts";
-import { isReady } from "../peers/peers.ts";
-import { BatchDelay, type BatchDelayHost } from "./batch-delay.ts";
+import type { BatchDelay } from "./batch-delay.ts";
 import { inCallOrder } from "./call-order.ts";
 import { changeDetails } from "./change-details.ts";
-import type { ClientTable } from "./client-table.ts";
-import type { EventLoopStall } from "./event-loop-stall.ts";
-import { HeldMessages } from "./held-messages.ts";
-import { type OpenInstance, InstanceTable, isForCurrentInstance } from "./instance-table.ts";
-import { ChangingKeys } from "./changing-keys.ts";
-import { PinnedKeys } from "./pinned-keys.ts";
-import { removeMessagesFrom, Loader } from "./loader.ts";
-import { type ChosenKey, type Copied, CopiedKeys } from "./copied-keys.ts";
-import { Pauses } from "./pauses.ts";
-import { ProposalWindow, proposedBytesOf } from "./proposal-window.ts";
-import { RecordWriter } from "./record-writer.ts";
-import { SpaceGauge } from "./space-gauge.ts";
+import type { HeldMessages } from "./held-messages.ts";
+import { type OpenInstance, type InstanceTable, isForCurrentInstance } from "./instance-table.ts";
+import type { ChangingKeys } from "./changing-keys.ts";
+import type { PinnedKeys } from "./pinned-keys.ts";
+import { removeMessagesFrom, type Loader } from "./loader.ts";
+import type { ChosenKey, Copied, CopiedKeys } from "./copied-keys.ts";
+import type { Pauses } from "./pauses.ts";
+import { type ProposalWindow, proposedBytesOf } from "./proposal-window.ts";
+import type { RecordWriter } from "./record-writer.ts";
+import type { SpaceGauge } from "./space-gauge.ts";
 import { isOutline } from "../../paxos/outline.ts";
 import { isLoading } from "../../storage/bulk.ts";
-import { OutlineReads } from "./outline-reads.ts";
-import { KeyStates } from "./key-states.ts";
-import { Confirmations } from "./confirmations.ts";
+import type { OutlineReads } from "./outline-reads.ts";
+import type { KeyStates } from "./key-states.ts";
+import type { Confirmations } from "./confirmations.ts";
+import { TICK, type TurnHost, TurnParts } from "./turn-parts.ts";
 
 /** Bound for rounds of messages from this replica to itself within one turn. The rest follows in the next turn. */
 const MAX_ROUNDS = 16;
 /** Beyond these bounds the disk or the process cannot keep up, and messages of peers are dropped (P5). */
 const MAX_PENDING_BATCHES = 1024;
 const MAX_QUEUED_INPUTS = 1 << 18;
-/**
- * With this many keys in flight, another frame follows soon, so a chosen entry waits for it. With fewer, the peer would
- * be behind for too long, and its own requests for the key would take longer.
- */
-const BUSY_KEYS = 12;
-
-export interface TurnHost extends BatchDelayHost {
-  readonly clock: Clock;
-  readonly time: ClusterTime;
-  readonly context: Context;
-  readonly store: Store;
-  readonly clients: ClientTable;
-  readonly counters: Counters;
-  readonly stall: EventLoopStall;
-  readonly sessions: PeerSessions;
-  readonly ranges: HashRanges;
-  readonly slotNotes: SlotNotes;
-  readonly fastPath: boolean;
-  readonly requestTicks: number;
-  readonly sizes: Sizes;
-  readonly ledger: StoredLedger;
-  /** The replica as its clients see it. */
-  readonly keys: Keys;
-  isServing(): boolean;
-  /** See the gate. */
-  readonly waitsForFlush: (key: Key, input: Input, range: number) => boolean;
-  /** See RecordWriter. */
-  readonly onRecorded: (key: Key, token: number) => void;
-  /** A turn has input about keys. */
-  onInput(tick: number): void;
-  /** An answer of this replica to itself. Returns true if it belonged to an inspection. */
-  onOwnReply(message: StateReplyMessage): boolean;
-  onAlarm(key: Key, text: string): void;
-  /** See JointHost. */
-  readonly onContradiction: (text: string) => void;
-  /** Records of a key are damaged (P30). */
-  onDamaged(): void;
-  /** A batch was not made durable, so the records of its instances cannot be trusted. */
-  onBatchFailed(status: string): void;
-}
 
 interface QueuedInput {
   readonly key: Key;
@@ -117,15 +67,13 @@ interface QueuedInput {
   readonly only: OpenInstance | null;
 }
 
-const TICK: Input = { type: "tick" };
-
 export class TurnLoop {
   readonly #host: TurnHost;
-  readonly #instances = new InstanceTable();
+  readonly #instances: InstanceTable;
   readonly #loader: Loader;
   readonly #outlines: OutlineReads;
   readonly #copiedKeys: CopiedKeys;
-  readonly #held = new HeldMessages();
+  readonly #held: HeldMessages;
   readonly #delay: BatchDelay;
   readonly #effects = new Effects();
   readonly #records: RecordWriter;
@@ -170,134 +118,38 @@ export class TurnLoop {
 
   constructor(host: TurnHost) {
     this.#host = host;
-    this.#wheel = new TimingWheel<OpenInstance>(host.clock.tick());
     this.#watermark = host.store.watermark();
-    const slots = (this.slots = new OpenSlots(host.slotNotes));
-    const gauge = (this.#gauge = new SpaceGauge(host));
-    this.#records = new RecordWriter({ ...host, held: this.#held, slots, gauge });
-    this.#window = new ProposalWindow(host.context, this.#instances, (open) => {
-      if (!this.gate.stops(open.instance.key, TICK, open.range)) this.#step(open, TICK);
-    });
-    this.#delay = new BatchDelay(host, this.#held);
-    const heldKeys = (this.heldKeys = new HeldKeys(host.store, this.#records.encodeChosen.bind(this.#records)));
-    this.#loader = new Loader({
-      context: host.context,
-      store: { load: heldKeys.load.bind(heldKeys), read: host.store.read.bind(host.store) },
-      absentAs: (key, range) => host.ranges.absentAs(key, range),
+    const parts = new TurnParts(host, this, {
+      watermark: () => this.#watermark,
+      queue: (key, input, only) => void this.#inputs.push({ key, input, only }),
+      scheduleUnlessInTurn: () => (this.#isInTurn ? undefined : this.#schedule()),
+      step: this.#step.bind(this),
       onInstance: this.#onInstance.bind(this),
-      onDamaged: (key, reason) => {
-        host.onAlarm(key, `${reason}; this replica does not vote for the key until it is restored from the others`);
-        host.onDamaged();
-      },
-    });
-    const [instances, loader, wheel] = [this.#instances, this.#loader, this.#wheel];
-    const { ranges, context } = host;
-    const copiedKeys = (this.#copiedKeys = new CopiedKeys({
-      ...{ context, store: host.store, ranges, slots, gauge, records: this.#records, held: this.#held },
-      isInUse: (key) => this.hasInstance(key) || loader.has(key) || heldKeys.get(key) !== undefined,
       onChange: this.#reportChange.bind(this),
-      onRestored: (keys) => (host.counters.restored += keys),
-    }));
-    this.gate = new Gate({
-      waitsForKey: (key) => copiedKeys.has(key) || heldKeys.stops(key),
-      slots,
-      ranges,
-      context,
-      waitsForFlush: host.waitsForFlush,
-      sendElsewhere: (one) => this.pauses.refuse([one.input], "elsewhere"),
-    });
-    const { holds } = (this.joint = this.#newJointCommits());
-    this.pinned = new PinnedKeys(instances, host.store, () => holds.changedKeys());
-    this.changing = new ChangingKeys(instances, host, this.pinned);
-    this.pauses = new Pauses({
-      instances,
-      loader,
-      copiedKeys,
-      holds,
-      wheel,
       reply: this.#reply.bind(this),
-      turns: this,
+      dispatch: this.#dispatch.bind(this),
     });
-    const onUnreadable = this.pauses.reopenDamaged.bind(this.pauses);
-    this.#outlines = new OutlineReads({ instances, loader, enqueue: this.enqueue.bind(this), onUnreadable });
-    this.#fast = instances.flights = host.fastPath && context.replicas === 3 ? this.#newFastPath() : null;
-    this.states = new KeyStates({ context, held: heldKeys, ranges, slots, instances, loader, flights: this.#fast });
-    this.confirmations = new Confirmations({ ...host, states: this.states });
+    this.#instances = parts.instances;
+    this.#loader = parts.loader;
+    this.#outlines = parts.outlines;
+    this.#copiedKeys = parts.copiedKeys;
+    this.#held = parts.held;
+    this.#delay = parts.delay;
+    this.#records = parts.records;
+    this.#gauge = parts.gauge;
+    this.#window = parts.window;
+    this.#wheel = parts.wheel;
+    this.#fast = parts.fast;
+    this.heldKeys = parts.heldKeys;
+    this.joint = parts.joint;
+    this.states = parts.states;
+    this.confirmations = parts.confirmations;
+    this.pauses = parts.pauses;
+    this.gate = parts.gate;
+    this.slots = parts.slots;
+    this.pinned = parts.pinned;
+    this.changing = parts.changing;
     this.joint.restore();
-  }
-
-  #newJointCommits(): JointCommits {
-    const host = this.#host;
-    const { context, sessions } = host;
-    const keys: JointKeys = {
-      instanceOf: (key) => (this.#instances.size === 0 ? undefined : this.#instances.get(key)?.instance),
-      isTaken: (key) => {
-        const open = this.#instances.peek(key);
-        return open === undefined ? this.#loader.has(key) || this.#copiedKeys.has(key) : this.#outlines.has(open);
-      },
-      onHeld: (key) => this.changing.reportHeld(key),
-      onChange: this.#reportChange.bind(this),
-      onReleased: (released) => {
-        for (const key of released) if (this.#instances.peek(key) !== undefined) this.enqueue(key, TICK);
-        this.resume("key");
-      },
-      offerNewer: (from, key, position) =>
-        this.enqueueMessage(from, { type: "fetch", key, position: position + 1, recover: false }),
-      sendChosen: (peer, key, entry) => this.#dispatch(peer, { type: "learn", key, entry }),
-    };
-    const parts = {
-      ...{ ...host, slots: this.slots, batches: this.#held, records: this.#records, keys, clients: host.keys },
-      send: (to: ReplicaId, message: JointMessage) => {
-        if (to === context.self) this.joint.receive(to, message);
-        else sessions.sendJoint(to, message, this.#watermark);
-        if (!this.#isInTurn) this.#schedule();
-      },
-      isReady: (peer: ReplicaId) => isReady(sessions.peer(peer)),
-      boundLoss: sessions.boundLoss.bind(sessions),
-      afterTurn: this.afterTurn.bind(this),
-    };
-    return new JointCommits(parts, this.heldKeys, host.ledger);
-  }
-
-  #newFastPath(): FastPath {
-    const { context, counters, ranges, sessions } = this.#host;
-    const { slots, heldKeys } = this;
-    return new FastPath({
-      context,
-      store: heldKeys,
-      counters,
-      ranges,
-      slots,
-      changing: this.changing,
-      frameFor: (to, needsAnswer) => sessions.frameFor(to, needsAnswer, this.#watermark),
-      notify: (to, notice) => {
-        if (this.#instances.size >= BUSY_KEYS) sessions.notify(to, notice, this.#watermark);
-        else sessions.send(to, notice, this.#watermark);
-      },
-      record: (record, header, isNew) => {
-        this.#records.writeFlight(record, header, isNew);
-        this.#records.submitIfLarge();
-      },
-      isTaken: (key) =>
-        this.#instances.peek(key) !== undefined ||
-        this.#loader.has(key) ||
-        this.#copiedKeys.has(key) ||
-        heldKeys.isHeld(key),
-      adopt: (instance, { range, lastToken, largeToken, wakeTick }) => {
-        const open = this.#instances.add(instance, range);
-        if (lastToken === this.nextToken) this.#held.addInstance(open, instance.writes);
-        open.lastToken = lastToken;
-        open.largeToken = largeToken;
-        if (lastToken > 0) open.namesExpiry = true;
-        if (wakeTick > 0) this.#wheel.add(open, wakeTick);
-      },
-      onPersisted: (instance, sequence) => {
-        const only = this.#instances.peek(instance.key);
-        if (only?.instance === instance)
-          this.#inputs.push({ key: instance.key, input: { type: "persisted", sequence }, only });
-      },
-      passOn: (key, input) => this.#inputs.push({ key, input, only: null }),
-    });
   }
 
   #onInstance(instance: KeyInstance, range: number, inputs: readonly Input[]): void {
