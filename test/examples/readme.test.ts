@@ -22,7 +22,7 @@ const run = (program: string): string =>
 it("the README's program prints what it has written, and grows to three nodes", { tags: "essential" }, async () => {
   const [ports, folder] = [await freePorts(4), temporaryDirectory()];
   const first = programOf("README.md", "", join(folder, "n1")).replaceAll("7501", String(ports[0]));
-  expect(run(first)).toBe("hello\n");
+  expect(run(first)).toBe("hello, visitor 1\n");
   const listed = first.replace("nodes: {", `nodes: { n2: "127.0.0.1:${ports[2]}", n3: "127.0.0.1:${ports[3]}",`);
   expect(() => run(listed)).toThrow(/"join".*addNodes.*From one node to three/);
 

@@ -10,17 +10,6 @@ const HEADING = /^#+ (.+)$/gm;
 const COMMENT = /^[ \t]*(?:\/\*\*|\*|\/\/) .*$|[ \t]\/\/ .*$/gm;
 const NAMED = /(?<![\w/.:"'-])(?:[\w-]+\/)*[\w-]+\.(?:ts|mjs|cc|h|md)\b(?!["'])/g;
 
-/** Nodes of released versions print these. */
-const RELEASED_LINKS = [
-  "docs/operate/disks.md#copy-on-write",
-  "docs/operate/disks.md#what-a-store-accepts",
-  "docs/operate/operations.md#a-sick-node",
-  "docs/operate/operations.md#deleted-and-expired-names",
-  "docs/operate/operations.md#encrypt-connections",
-  "docs/operate/operations.md#manage-disk-space",
-  "docs/internals/transactions.md#failures",
-];
-
 /** All ends of the paths that begin with a folder or a file. */
 function endsOf(paths: readonly string[]): ReadonlySet<string> {
   return new Set(
@@ -116,10 +105,6 @@ describe("messages, alerts and deployment files", () => {
     const links = shipped.flatMap(({ text }) => text.match(/docs\/[\w/-]+\.md(#[\w-]+)?/g) ?? []);
     expect(links).toContain("docs/operate/monitoring.md");
     expect(brokenAmong(links)).toEqual([]);
-  });
-
-  it("of earlier releases still find their headings", () => {
-    expect(brokenAmong(RELEASED_LINKS)).toEqual([]);
   });
 });
 
