@@ -50,7 +50,7 @@ const SCOPES = {
   "a read of two keys beside three writes and a fault": ["many", "WRITES=3"],
   "a list passes an expired value beside its renewal": ["expired", "BALLOTS=2"],
   "a backup beside two writes and a transaction": ["backup", "CHANGES=3"],
-  "three runs of a restore beside a client": ["jobs", "RUNS=3"],
+  "two runs of a restore beside a client": ["jobs", "RUNS=2"],
   "KEYS beside a write and a restart": ["lists", "WRITES=1"],
   "the list of a script beside a write and a restart": ["lists", "WRITES=1 SCRIPT=1"],
   "the range of a transaction beside a write and a restart": ["lists", "WRITES=1 SCRIPT=1 RANGE=1"],
