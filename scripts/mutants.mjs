@@ -16,6 +16,7 @@ const SUITES = [
   "fast/mutants.ts",
   "messages/mutants.ts",
   "ranges/mutants.ts",
+  "commits/mutants.ts",
 ];
 
 const { only, effort, list, json } = npmScript(

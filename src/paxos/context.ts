@@ -13,8 +13,9 @@ import type { Space } from "./space/space.ts";
  * - "voter": it votes, and vouches for its disk.
  * - "witness": it gives no new votes. But its disk has all earlier ones, so it still vouches for that.
  * - "unproven": its disk may lack what it has acknowledged. So what it does not have proves nothing.
+ * - "bootstrapping": it starts for the first time, on an empty disk that no peer has objected to. That proves nothing either.
  */
-export type Voice = "voter" | "witness" | "unproven";
+export type Voice = "voter" | "witness" | "unproven" | "bootstrapping";
 
 export interface Context {
   readonly self: ReplicaId;
