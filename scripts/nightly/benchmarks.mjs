@@ -6,7 +6,6 @@ const COMPARISON = "--peer= --clients 4 --seconds 1 --warm-up 0.5 --size 128MiB 
 /** @type {Readonly<Record<string, string>>} */
 export const TINY = {
   applications: COMPARISON,
-  backups: "--count 30 --keys 1000 --dir $TMPDIR",
   client: "--points groups,kill --seconds 0.5 --runs 1 --dir $TMPDIR",
   cluster: "--clients 4 --seconds 0.5 --keys 500 --size 64MiB",
   copies: "--keys 2000 --runs 1",
@@ -17,18 +16,14 @@ export const TINY = {
   engine: "--systems plogdb --seconds 0.2 --runs 1 --keys 5000 --size-mib 2048 --steady-mib 64",
   fio: "--seconds 1 --runs 1 --dir $TMPDIR",
   hdd: "--parts three --keys 1000 --callers 4 --phase-seconds 1 --share 0.01 --unlimited",
-  import: "--keys 1000 --hot 50 --changes 50 --size 64MiB",
   keys: "--keys 2000 --few 1000 --calls 20",
   library: "--keys 2000 --runs 1 --seconds 1 --dir $TMPDIR",
-  loading: "--runs 1 --dir $TMPDIR",
   machines: "--loads single,transfer --keys 1000 --seconds 0.5 --runs 1 --warm-up 0.5 --unlimited --dir $TMPDIR",
-  moves: "--nodes 3,4 --rate 50 --keys 500 --seconds 1",
   outage: "--no-etcd --runs 1 --seconds 1 --clients 4",
   programs: COMPARISON,
   queue: "--systems plogdb --jobs 200 --rate 50 --down-seconds 1",
   quorum: "--minutes 0.05 --rate 100 --keys 200 --writes 0.23 --skews 0",
   size: "--keys 5000 --rate 20 --expire-after 30 --most-seconds 120 --real-disk",
-  start: "--seconds 1 --clients 4 --keys 500",
   "structure-soak": "--seconds 60 --kib 1024",
   summary: "", // its sizes are those of README
   transactions: COMPARISON,
