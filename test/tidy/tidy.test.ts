@@ -181,6 +181,13 @@ describe("every file", () => {
   });
 });
 
+it("new code declares one variable in each statement, not `const [a, b] = [x, y]`", () => {
+  // Old files still have that many. Lower the number when some go.
+  const most = 421;
+  const packed = sources.flatMap(({ text }) => text.match(/^ *(const|let) \[\w+(, \w+)+\] = \[/gm) ?? []);
+  expect(packed.length).toBeLessThanOrEqual(most);
+});
+
 function isCode(file: ProjectFile): boolean {
   return /\.(ts|mjs|cc|h|sh|gyp)$/.test(file.path) || file.path === ".ci/run";
 }

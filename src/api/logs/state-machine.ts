@@ -150,7 +150,8 @@ class Application {
 
   report(key: Key, failure: CallFailure): void {
     if (this.#ended.aborted || failure.status === "unknown") return;
-    const [error, entity] = [callError(failure, "read"), this.#entityOf(key)];
+    const error = callError(failure, "read");
+    const entity = this.#entityOf(key);
     if (error instanceof PlogError && error.retryable) return;
     if (this.#options.onError !== undefined)
       queueMicrotask(() => this.#inContext(() => this.#options.onError?.(error, entity)));

@@ -417,7 +417,8 @@ class RedisImport {
       }
     }
     if (!areEqual) this.#warn("the masters have different libraries of the same name: load the right ones yourself");
-    const [call, before] = [functionCallsOf(this.#nodes, this.#job), this.#libraries];
+    const call = functionCallsOf(this.#nodes, this.#job);
+    const before = this.#libraries;
     for (const name of areListed ? (before?.keys() ?? []) : []) if (!all.has(name)) await call("DELETE", name);
     const replaces = this.#options.replace === true || this.#isResumed || before !== null;
     const areThere = await copyLibraries(call, all, replaces ? "replace" : "missing", this.#output);
@@ -428,7 +429,8 @@ class RedisImport {
   /** False: the cluster lacks users of the source. */
   async #checkUsers(): Promise<boolean> {
     const [master] = await this.#servers.masters();
-    const [sources, own] = [await usersOfMasters(this.#servers), await listUsers(aclCallsOf(this.#nodes))];
+    const sources = await usersOfMasters(this.#servers);
+    const own = await listUsers(aclCallsOf(this.#nodes));
     return hasAllUsers(sources, [own], master && userOf(master.keys.address), this.#output);
   }
 
