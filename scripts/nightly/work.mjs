@@ -79,7 +79,8 @@ export async function listSearches(scale) {
 }
 
 /**
- * Each test with the tag `long`, the other tests of each file that has a long form, and the other files by folder.
+ * Each test with the tag `long`, the other tests of each file that has a long form, and by folder the files that take a new seed.
+ * The rest would only repeat CI.
  * @returns {Part[]}
  */
 function longTests() {
@@ -100,12 +101,12 @@ function longTests() {
   // The tests of a loop have one line.
   const places = new Map(tagged.map(({ name, file, location }) => [`${relative(root, file)}:${location.line}`, name]));
   const withLongForm = containing(/(LONG|TIMED)\b/);
-  const others = files.filter((file) => !withLongForm.includes(file));
+  const seeded = containing(/SEED\b|fast-check/).filter((file) => !withLongForm.includes(file));
   return [
     ...[...places].sort().map(([place, name]) => unit(name, "long", [place])),
     ...withLongForm.map((file) => unit(file, "!long", [file])),
-    ...[...new Set(others.map(dirname))].map((folder) => {
-      const own = others.filter((file) => dirname(file) === folder);
+    ...[...new Set(seeded.map(dirname))].map((folder) => {
+      const own = seeded.filter((file) => dirname(file) === folder);
       return unit(`${folder}/`, "!long", own);
     }),
   ];
