@@ -20,11 +20,11 @@ export interface Condition {
 export type BlindDeletion =
   /** `structures`: these keys stay, because only a run frees their pages. */
   | { readonly status: "ok"; readonly deleted: number; readonly structures: readonly Key[] }
-  /** Nothing was changed. After "lost", another try can succeed. */
-  | { readonly status: "lost" | "declined" }
+  /** Nothing was changed. "hindered": other work was in the way, or a group was not fit. "declined": it was not tried. */
+  | { readonly status: "hindered" | "declined" }
   | { readonly status: "unknown"; readonly message: string };
 
-const LOST: BlindDeletion = { status: "lost" };
+const HINDERED: BlindDeletion = { status: "hindered" };
 const DECLINED: BlindDeletion = { status: "declined" };
 const UNCOUNTED: BlindDeletion = { status: "unknown", message: "the keys are deleted, but their number was lost" };
 
@@ -57,7 +57,7 @@ export function deleteBlindly(commits: Commits, request: DeletionRequest, done: 
 
 function resultOf(outcome: CommitOutcome): BlindDeletion {
   if (outcome.status === "unknown") return outcome;
-  if (outcome.status !== "ok") return outcome.status === "lost" || outcome.status === "withdrawn" ? LOST : DECLINED;
+  if (outcome.status !== "ok") return HINDERED;
   const { seen = [], staleKeys = [] } = outcome;
   if (staleKeys.length > 0) return UNCOUNTED;
   const found = seen.filter(({ content }) => content !== null);

@@ -103,6 +103,21 @@ onBoth((test) => {
     expect([await db.deletePrefix("t/", { fence }), await countOf(db)]).toEqual([null, 10]);
   });
 
+  test("waits with a fence while its group declines, and then loads nothing", async (db, _other, sim) => {
+    await put(db, numbered("t/", 40));
+    const { fence } = await db.lock("lock");
+    const { commit } = Transactions.prototype;
+    const untilMs = sim.now() + 100;
+    const spy = vi.spyOn(Transactions.prototype, "commit");
+    onTestFinished(() => spy.mockRestore());
+    spy.mockImplementation(function (this: Transactions, ...given) {
+      if (sim.now() < untilMs) given[3]({ status: "declined" });
+      else commit.apply(this, given);
+    });
+    expect(await db.deletePrefix("t/", { fence })).toBe(40);
+    expect(spy.mock.calls.map(([branches]) => branches.length)).toEqual([41, 41, 41, 41]);
+  });
+
   test("deletes large values in runs while a node lacks blind deletions", async (db) => {
     const spy = vi.spyOn(Transactions.prototype, "allowsBlindDeletions").mockReturnValue(false);
     onTestFinished(() => spy.mockRestore());

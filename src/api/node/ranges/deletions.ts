@@ -3,6 +3,7 @@ import type { Key } from "../../../base/key.ts";
 import { PlogError, type PlogErrorCode } from "../../../base/plog-error.ts";
 import type { BlindDeletion, Condition } from "../../../executor/blind-deletions.ts";
 import type { Commits } from "../../../executor/transactions/commits.ts";
+import { sleep } from "../../../services/common/timers.ts";
 import type { Keyspace } from "../../../values/keyspace.ts";
 import { decodeLock, tokenAt } from "../../../values/lock-value.ts";
 import type { HeldFence } from "../../calls/backend.ts";
@@ -14,8 +15,8 @@ import type { SingleKeys } from "../single-keys.ts";
 const BATCH_KEYS = { first: 16, most: 1024 } as const;
 /** An intent writes the old value again, which a single deletion does not. */
 const MOST_RUN_BYTES = 1 << 20;
-/** A blind deletion loses if the lock of its fence is renewed meanwhile. */
-const BLIND_TRIES = 3;
+/** The key of a fence can be renewed, or have the intent of another commit. That ends within these times. */
+const PAUSES_MS = [0, 50, 200] as const;
 /** A single deletion needs no space, no claim, and no readable value. */
 const OF_BATCHES: readonly PlogErrorCode[] = ["TOO_LARGE", "DISKFULL", "OOM", "CORRUPT", "BUSY"];
 const DIED: BlindDeletion = { status: "unknown", message: "the node died before it answered" };
@@ -26,6 +27,7 @@ export class Deletion {
   readonly #fence: HeldFence | null;
   #count = 0;
   #isFenced = false;
+  #isPatient = true;
   #runKeys: number = BATCH_KEYS.first;
 
   constructor(calls: ExecutorCalls, single: SingleKeys, fence: HeldFence | null) {
@@ -63,8 +65,7 @@ export class Deletion {
   async #delete(keys: readonly Key[]): Promise<void> {
     let left = keys;
     while (left.length > 0 && !this.#isFenced) {
-      let blind = await this.#blindly(left);
-      for (let tries = 1; blind.status === "lost" && tries < BLIND_TRIES; tries++) blind = await this.#blindly(left);
+      const blind = await this.#patiently(left);
       if (blind.status === "unknown") throw new PlogError("UNKNOWN", blind.message, "unknown");
       if (blind.status === "ok") {
         this.#count += blind.deleted;
@@ -76,6 +77,18 @@ export class Deletion {
       left = left.slice(part.length);
       await this.#oneByOne(await this.#inRuns(part));
     }
+  }
+
+  /** With a fence, the alternative reads all values, so it pays to wait. A request does that in vain only once. */
+  async #patiently(keys: readonly Key[]): Promise<BlindDeletion> {
+    let blind = await this.#blindly(keys);
+    for (const pauseMs of this.#fence !== null && this.#isPatient ? PAUSES_MS : []) {
+      if (blind.status !== "hindered") break;
+      await sleep(this.#calls.host.clock, pauseMs);
+      blind = await this.#blindly(keys);
+    }
+    this.#isPatient = blind.status !== "hindered";
+    return blind;
   }
 
   #blindly(keys: readonly Key[]): Promise<BlindDeletion> {
