@@ -108,9 +108,9 @@ export class CountedCluster {
     this.#isAwaited = true;
   };
 
-  /** From now on, all stored values are only on the disks. */
-  emptyCaches(): void {
-    this.#medium.emptyCaches();
+  /** From now on, the values of the keys with this prefix are only on the disks. */
+  emptyCaches(prefix: string): void {
+    this.#medium.emptyCaches(prefix);
   }
 
   sleep(ms: number): Promise<void> {

@@ -57,8 +57,10 @@ export class CountedMedium implements Medium {
     return store;
   }
 
-  emptyCaches(): void {
-    for (const { keys } of this.#disks) for (const record of keys.values().flatMap((all) => all)) record.cached = false;
+  /** Only for the keys of a load. Hidden keys are in constant use, so a real cache keeps them. */
+  emptyCaches(prefix: string): void {
+    for (const { keys } of this.#disks)
+      for (const [key, records] of keys) if (key.includes(prefix)) for (const record of records) record.cached = false;
   }
 }
 

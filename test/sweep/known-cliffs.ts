@@ -18,11 +18,11 @@ export const KNOWN_CLIFFS: readonly (readonly [where: RegExp, cause: string])[] 
   ],
   [
     /^(batch|batch\+hashes|MSET|\S*SET\+pipeline|EVAL\+keys) 6-hdd conflicts /,
-    "Staged commits that lose remove their intents and claim their keys. No single key is contended enough for forwarding (H1).",
+    "Staged commits that lose remove their intents and claim their keys. No single key is contended enough for forwarding (H1). These lines lie just below the limit.",
   ],
   [
-    /^transaction \S+ (conflicts|hot) /,
-    "Transactions at different nodes run again after each conflict, and then reserve their keys one after the other.",
+    /^transaction(\+batch)? \S+ (conflicts|hot) /,
+    "Transactions that read what others write must take turns. At different nodes, each turn costs a lost commit, claims and a further run.",
   ],
 ];
 

@@ -173,6 +173,7 @@ const STRUCTURES: Record<string, Load> = {
     await stream.deleteGroup("group");
   }),
   "logs.append": element("log", (db, { key, element, value }) => db.logs.append(key, value, { requestId: element })),
+  "logs.trim": consuming(all("log", (db, { key }) => db.logs.trim(key, { maxLength: 1 }))),
   "logs.info": element("log", (db, { key }) => db.logs.info(key)),
   "logs.read": all("log", (db, { key, keys }) => db.logs.read(key, { limit: keys.length })),
   "logs.follow": all("log", (db, { key, keys }) => take(db.logs.follow(key), keys.length)),

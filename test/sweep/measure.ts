@@ -79,7 +79,7 @@ async function measureOne(
   await Promise.all(targets.toFill(warmTurns + turns).map((one) => entrance.fill(one, shape.bytes + shape.nameBytes)));
   await settle();
   onFilled?.(cluster);
-  if (shape.isCold) cluster.emptyCaches();
+  if (shape.isCold) cluster.emptyCaches(targets.prefix);
   await play(0, warmTurns);
   await settle();
   onEdge?.();

@@ -5,14 +5,14 @@ import type { Data, Load, Shape, Target } from "./load.ts";
 const STRUCTURES: readonly Data[] = ["hash", "list", "set", "sortedSet", "stream", "log"];
 
 export class Targets {
-  readonly #prefix: string;
+  readonly prefix: string;
   readonly #load: Load;
   readonly #shape: Shape;
   readonly #random: Random;
   readonly #common: Pick<Target, "value" | "countRun">;
 
   constructor(prefix: string, load: Load, shape: Shape, random: Random, countRun: () => void) {
-    this.#prefix = prefix;
+    this.prefix = prefix;
     this.#load = load;
     this.#shape = shape;
     this.#random = random;
@@ -46,7 +46,7 @@ export class Targets {
   }
 
   #target(place: string, numbers: readonly number[], step: number): Target {
-    const prefix = this.#prefix + place;
+    const prefix = this.prefix + place;
     const keys = numbers.map((number) =>
       `${prefix}${String(number).padStart(5, "0")}`.padEnd(this.#shape.nameBytes, "n"),
     );
