@@ -34,8 +34,9 @@ async function deleteWithFence(db: PlogDatabase, { prefix }: Target): Promise<vo
 }
 
 async function take(items: AsyncIterable<unknown>, count: number): Promise<void> {
-  let left = count;
-  for await (const _ of items) if (--left === 0) return;
+  const iterator = items[Symbol.asyncIterator]();
+  for (let taken = 0; taken < count; taken++) await iterator.next();
+  await iterator.return?.();
 }
 
 const KEYS: Record<string, Load> = {
