@@ -70,6 +70,11 @@ export class Shares {
     const blind = shares.findIndex(({ branches }) => branches.some(isBlindDeletion));
     const [deciding] = shares.splice(blind, 1); // -1 is the last one
     assert(deciding?.branches[0] !== undefined, "a commit has keys");
+    // The groups of keys can change after a deletion has formed its batch. An intent would also delete a structure (T26).
+    if (shares.some(({ branches }) => branches.some(isBlindDeletion))) {
+      host.clock.defer(() => given.done(DECLINED));
+      return;
+    }
     this.#primaries.take(deciding.branches[0].key, (taken) => {
       if (taken === null) {
         given.done(DECLINED);

@@ -6,6 +6,7 @@ import { Backlog } from "../../../src/api/node/backlog.ts";
 import { Deletion } from "../../../src/api/node/ranges/deletions.ts";
 import { type PlogDatabase, PlogError } from "../../../src/api/simulation.ts";
 import { clientBytes, type Key, userKey } from "../../../src/base/key.ts";
+import { Shares } from "../../../src/executor/transactions/shares.ts";
 import { Transactions } from "../../../src/executor/transactions/transactions.ts";
 import { RANKS } from "../../../src/values/key-lists.ts";
 import { withSixNodes } from "../library/six-nodes.ts";
@@ -155,6 +156,26 @@ it("deletes the keys of all groups with a fence, also large ones", { tags: "slow
     for (const key of numbered("t/large", 30)) await node.set(key, "x".repeat(60_000));
     const { fence } = await node.lock("lock");
     expect([await node.deletePrefix("t/", { fence }), await countOf(node)]).toEqual([130, 0]);
+  });
+});
+
+it("counts structures whose group was not known when the batches were formed (T26)", { tags: "slow" }, async () => {
+  onTestFinished(() => void vi.restoreAllMocks());
+  await withSixNodes(async (sim, node) => {
+    const keys = numbered("t/", 12);
+    for (const key of keys) await node.hash(key).set("f", "v");
+    await sim.sleep(100);
+    // That is the group of a key that moves, or that the node is reading at another one.
+    const { groupOf } = Transactions.prototype;
+    vi.spyOn(Transactions.prototype, "groupOf").mockImplementation(function (this: Transactions, key) {
+      return key.includes("t/") ? -1 : groupOf.call(this, key);
+    });
+    // Meanwhile, shares become intents.
+    const { decide } = Shares.prototype;
+    vi.spyOn(Shares.prototype, "decide").mockImplementationOnce(function (this: Shares, commit) {
+      void sim.sleep(700).then(() => decide.call(this, commit));
+    });
+    expect([await node.deletePrefix("t/"), await countOf(node)]).toEqual([12, 0]);
   });
 });
 
