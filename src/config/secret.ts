@@ -51,13 +51,24 @@ export function shareSecret(one: Secrets, other: Secrets): boolean {
   return one.some((secret) => secret !== null && other.includes(secret));
 }
 
-/** For a program that dials with the secrets of a file. Beside a list that shares none with the last one, that one is tried too. */
-export function keepingSecrets(read: () => Secrets): () => Secrets {
+/**
+ * For a program that dials with the secrets of a file. Beside a list that shares none with the last one, that one is tried too,
+ * until a node has proved a secret of the new list. The program may simply not have dialled during the middle step of a change.
+ */
+export function keepingSecrets<Key extends object>(
+  read: () => Secrets,
+  keyOf: (secret: string) => Key,
+): () => readonly ((Key & { readonly onProved: () => void }) | null)[] {
   let kept: Secrets | null = null;
   return () => {
     const next = read();
     if (kept === null || shareSecret(kept, next)) kept = next;
-    return [...new Set([...next, ...kept])];
+    return Array.from(new Set([...next, ...kept]), (secret) => {
+      const onProved = (): void => {
+        if (next.includes(secret)) kept = next;
+      };
+      return secret === null ? null : { ...keyOf(secret), onProved };
+    });
   };
 }
 

@@ -112,6 +112,7 @@ export function dial<Opened>(target: Target, proofs: readonly DialProof[], diall
     socket.on("error", onError).once("close", onClose);
     socket.once(proof === null ? "connect" : "secureConnect", () => {
       socket.off("error", onError).off("close", onClose);
+      if (proof !== null && "psk" in proof) proof.onProved?.();
       dialling.onOpen(opened, proof);
     });
   };

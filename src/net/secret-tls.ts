@@ -10,6 +10,8 @@ export interface SecretKey {
   /** Tells a server with several keys which one is meant. */
   readonly identity: string;
   readonly psk: Buffer;
+  /** Called when a dialled server has shown that it has this key. */
+  readonly onProved?: () => void;
 }
 
 const KEY_BYTES = 32;

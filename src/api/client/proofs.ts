@@ -30,8 +30,11 @@ export function proofsOf(options: ProofOptions): () => readonly DialProof[] {
     refuse("tls", "a port takes either certificates or a `secret`");
   if (tls !== undefined)
     return atEachDial(() => [{ context: contextOf(tls), cluster, hosts: nodes.map(({ host }) => host) }]);
-  const secrets = keepingSecrets(() => secretsOf(options));
-  return atEachDial(() => secrets().map((one) => (one === null ? null : keyOfSecret(one, cluster))));
+  const keys = keepingSecrets(
+    () => secretsOf(options),
+    (secret) => keyOfSecret(secret, cluster),
+  );
+  return atEachDial(keys);
 }
 
 function secretsOf({ secret = [null], secretFile }: ProofOptions): Secrets {

@@ -3,7 +3,7 @@ import type { NodeEntry } from "../../config/index.ts";
 import { keepingSecrets, parseSecrets, readSecrets, type Secrets } from "../../config/secret.ts";
 import { dialled } from "../../config/value-shapes.ts";
 import type { Placement } from "../../map/index.ts";
-import { atEachDial, type DialProof, type Trust } from "../../net/dial.ts";
+import { atEachDial, type Trust } from "../../net/dial.ts";
 import { keyOfSecret } from "../../net/secret-tls.ts";
 import { CommandError, EXIT } from "./exit.ts";
 import { type Access, askNode, type ClientCertificate } from "./node-client.ts";
@@ -48,8 +48,10 @@ export function peerProofOf(options: PeerOptions & ClientCertificate): Pick<Acce
     };
     return { tls: atEachDial(() => [trust()]), usesPeers: true };
   }
-  const secrets = keepingSecrets(() => secretsOf(secretFile));
-  const keys = (): DialProof[] => secrets().map((one) => (one === null ? null : keyOfSecret(one, cluster)));
+  const keys = keepingSecrets(
+    () => secretsOf(secretFile),
+    (secret) => keyOfSecret(secret, cluster),
+  );
   return { tls: atEachDial(keys), usesPeers: true };
 }
 

@@ -1,12 +1,15 @@
 // The recipes of docs/operate/security.md for secrets and certificates, while a Redis client and a client of `connect` count.
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
+import type { Socket } from "node:net";
 import { join } from "node:path";
 import type { ConnectionOptions } from "node:tls";
 import { expect, it, onTestFinished, vi } from "vitest";
+import { proofsOf } from "../../../src/api/client/proofs.ts";
 import { sessionsOf } from "../../../src/api/sessions/sessions.ts";
 import { loadConfig } from "../../../src/config/index.ts";
 import { keepingSecrets } from "../../../src/config/secret.ts";
 import { type ClientOptions, connect, type PlogClient } from "../../../src/index.ts";
+import { dial } from "../../../src/net/dial.ts";
 import { silent } from "../../server/harness.ts";
 import { canMakeCertificates, Certificates } from "../../support/certificates.mjs";
 import { PATIENT_MS } from "../../support/patience.mjs";
@@ -151,10 +154,36 @@ it("keeps its secret while the file has another text, at a node and at its clien
   await expect(client(cluster.peers, { secret: failure })).rejects.toMatchObject({ code: "DENIED" });
   await (await client(cluster.peers, { secret: OLD })).set("key", "value");
   expect(String(await db.get("key"))).toBe("value");
-  const read = keepingSecrets(
+  const keys = keepingSecrets(
     vi.fn().mockReturnValueOnce([OLD]).mockReturnValueOnce([failure]).mockReturnValue([NEW, OLD]),
+    (secret) => ({ secret }),
   );
+  const read = () => keys().map((key) => key?.secret);
   expect([read(), read(), read()]).toEqual([[OLD], [failure, OLD], [NEW, OLD]]);
+});
+
+it("trusts the old secret no longer, once a node has proved the new one of the file", { tags: "slow" }, async () => {
+  const secretFile = join(temporaryDirectory(), "secret");
+  writeFileSync(secretFile, OLD);
+  const proofs = proofsOf({ cluster: "test", nodes: [], secretFile });
+  const isAccepted = ({ peers: [address = ""] }: TestCluster): Promise<boolean> =>
+    new Promise((resolve) =>
+      dial<Socket>({ host: "127.0.0.1", port: Number(address.split(":")[1]) }, proofs(), {
+        plain: () => expect.unreachable(),
+        secure: (socket) => socket,
+        socketOf: (socket) => socket,
+        onOpen: (socket) => resolve(socket.destroy().destroyed),
+        onFailure: () => resolve(false),
+      }),
+    );
+  const retired = await start(1, { secret: OLD });
+  const present = await start(1, { secret: NEW });
+  writeFileSync(secretFile, NEW);
+  expect([await isAccepted(retired), await isAccepted(present), await isAccepted(retired)]).toEqual([
+    true,
+    true,
+    false,
+  ]);
 });
 
 it("gives a running cluster its first secret", { tags: "slow" }, async () => {
