@@ -1,9 +1,9 @@
 // Goal: at most one job may write a key, and never one that started before a later one began (W1).
 import * as fc from "fast-check";
-import { expect, it } from "vitest";
-import { scopeOf } from "../../src/backup/restore/job-right.ts";
+import { expect, it, vi } from "vitest";
+import { ALL_KEYS, JobRight, scopeOf } from "../../src/backup/restore/job-right.ts";
 import { Selection } from "../../src/backup/restore/selection.ts";
-import { MOST_SCOPE_BYTES } from "../../src/backup/cluster/calls.ts";
+import { type AskGroup, MOST_SCOPE_BYTES } from "../../src/backup/cluster/calls.ts";
 import { beginJob, finishJob, type JobScope, jobsIn, revokeAllJobs, stageOf } from "../../src/values/job-rights.ts";
 import { LocalCommands } from "../support/local-commands.ts";
 
@@ -47,6 +47,16 @@ it("keeps a writing job through many others, and refuses one that is older than 
   for (let at = 0; at < 200; at++) expect(begin(`${at}`, on(`${at}/`)) && finish(`${at}`)).toBe(true);
   expect(stages("long")).toEqual(["writing"]);
   expect(begin("stalled", on("3/"), 1)).toBe(false);
+});
+
+it.for([
+  { ageMs: 10, seen: 0 },
+  { ageMs: 1e9, seen: 1 },
+  { ageMs: 0, seen: 1 },
+])("takes an ended job for younger only if the clock shows that: %j", async ({ ageMs, seen }) => {
+  const ask = vi.fn<AskGroup>();
+  await new JobRight("next", ask, { count: 1, ended: [{ number: 1, ageMs }] }, 0).begin(ALL_KEYS);
+  expect(ask.mock.calls).toMatchObject([[{ seen }]]);
 });
 
 it("gives any selection a small scope that has all its keys", async () => {

@@ -44,7 +44,8 @@ export class JobRight {
     this.id = id;
     this.#ask = ask;
     const ownAgeMs = elapsedMs() - startedMs;
-    const younger = jobs?.ended.filter(({ ageMs }) => ageMs >= 0 && ageMs < ownAgeMs) ?? [];
+    // An age of 0 or less shows a clock that was set back, or that stands still, as a faked Date does.
+    const younger = jobs?.ended.filter(({ ageMs }) => ageMs > 0 && ageMs < ownAgeMs) ?? [];
     this.#seen = jobs === undefined ? null : Math.min(jobs.count, ...younger.map(({ number }) => number - 1));
   }
 
