@@ -87,6 +87,8 @@ export interface AskPlan {
   readonly kind: "ask";
   /** Such requests keep their order among themselves, so several can be under way. Otherwise later commands wait. */
   readonly overlaps?: boolean;
+  /** It writes keys, so it must not begin if its client may have given it up (P12). */
+  readonly writes?: boolean;
   /**
    * Replaces `begin` in a transaction, where no command can wait: carries out the command and replies at once. A plan
    * without `atOnce` is refused in a transaction.

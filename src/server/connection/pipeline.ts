@@ -502,6 +502,7 @@ export class Pipeline implements OrderOwner, WorkOwner {
 function writesAtOnce(plan: Plan, command: Command | null): boolean {
   if (plan.kind === "program") return plan.access === "write" && plan.timeoutMs === null;
   if (plan.kind === "call" && plan.blocking !== null) return false;
+  if (plan.kind === "ask" && plan.writes === true) return true;
   if (plan.kind === "script") return plan.call.writeRefusal === null && !plan.call.isLoad;
   return command?.spec.flags.includes("write") === true;
 }
