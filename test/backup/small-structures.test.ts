@@ -21,7 +21,7 @@ it("has few structures under way to one node, and answers each", async () => {
   });
   const item = { bucket: 0, database: 0, kind: "hash", version: 0, expiryMs: 0, value: Uint8Array.of(1, 0) } as const;
   const all = Array.from({ length: 1000 }, (_, at) =>
-    structures.write({ ...item, key: `k${at}` }, { replaces: false, isRepeated: false }),
+    structures.write({ ...item, key: `k${at}` }, { replaces: false }),
   );
   expect(new Set(await Promise.all(all))).toEqual(new Set(["ok"]));
   expect(most).toBeGreaterThan(100);

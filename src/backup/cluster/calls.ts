@@ -19,6 +19,12 @@ export const HOLD_MS = 10_000;
 /** What has become of a key of "set-all" or "write-all". After "again", the call "write" finds the reason for a structure. */
 export const WRITTEN = ["again", "ok", "exists", "too-large"] as const;
 export type Written = (typeof WRITTEN)[number];
+/**
+ * What the commit of "set-all" depends on, from the first attempt to the last: the stamps of the node's own copies, those of a
+ * strong read, or the right of the job itself, which no write of a client changes (W2).
+ */
+export const GUARDS = ["past", "strong", "right"] as const;
+export type Guard = (typeof GUARDS)[number];
 /** Of the prefixes of a job, as JSON. The rights of all jobs share one value. */
 export const MOST_SCOPE_BYTES = 256;
 const NEWLINE = 0x0a;
@@ -101,7 +107,7 @@ export const requestShape = z.union([
     z.object({ call: z.literal("begin-job"), job: jobId, scope, seen: whole }),
     z.object({ call: z.literal("finish-job"), job: jobId }),
     // Like "write-all", for strings. An absent item deletes its key.
-    z.object({ call: z.literal("set-all"), job: jobId, replaces: z.boolean(), isRepeated: z.boolean() }),
+    z.object({ call: z.literal("set-all"), job: jobId, replaces: z.boolean(), guard: z.enum(GUARDS) }),
     // Round 0 begins a session. Each further round has the keys that may have changed since the round before, from `from` on.
     z.object({ call: z.literal("intents"), group: z.int(), session, round: whole, from: whole }),
     // The writes of all nodes wait for so long; 0 ends that.

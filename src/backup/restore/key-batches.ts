@@ -2,7 +2,7 @@
 import { ByteWriter } from "../../base/cursor.ts";
 import { isStructure, type KeyValue, writeKeyValue } from "../../codec/key-value.ts";
 import { nextTurn } from "../../storage/real-timers.ts";
-import { MOST_NAMES, type RequestOf, type Written, WRITTEN } from "../cluster/calls.ts";
+import { type Guard, MOST_NAMES, type RequestOf, type Written, WRITTEN } from "../cluster/calls.ts";
 
 /** A structure is small if it has one part of at most this size. */
 export const SMALL_PART_BYTES = 4 << 10;
@@ -17,8 +17,8 @@ export type BatchRequest = RequestOf<"write-all" | "set-all">;
 
 export interface WriteMode {
   readonly replaces: boolean;
-  /** An earlier attempt has ended with "again". */
-  readonly isRepeated: boolean;
+  /** For a string or a deletion. */
+  readonly guard?: Guard;
 }
 
 interface Waiting {
@@ -50,12 +50,12 @@ export class KeyBatches {
   }
 
   /** An absent item deletes its key. The keys that are being written must differ. */
-  write(item: KeyValue, { replaces, isRepeated }: WriteMode): Promise<Written> {
+  write(item: KeyValue, { replaces, guard = "past" }: WriteMode): Promise<Written> {
     const { job } = this.#sender;
     const call = isStructure(item) ? "write-all" : "set-all";
-    const name = `${this.#sender.wayOf(item)} ${call} ${replaces} ${isRepeated}`;
+    const name = `${this.#sender.wayOf(item)} ${call} ${replaces} ${guard}`;
     const queue = this.#queues.getOrInsertComputed(name, () => ({
-      request: call === "set-all" ? { call, job, replaces, isRepeated } : { call, job, replaces },
+      request: call === "set-all" ? { call, job, replaces, guard } : { call, job, replaces },
       waiting: [],
       requests: 0,
     }));

@@ -6,7 +6,7 @@ import { randomUUID } from "node:crypto";
 import { tmpdir } from "node:os";
 import { sleep } from "../../storage/real-timers.ts";
 import { BackupError } from "../backup-error.ts";
-import type { BackupAnswer, BackupRequest } from "../cluster/calls.ts";
+import { type BackupAnswer, type BackupRequest, GUARDS } from "../cluster/calls.ts";
 import { KeyCopies, readKey } from "../cluster/key-copies.ts";
 import { Spool } from "../spool.ts";
 import { isLastPart, type Parts } from "../structure-parts.ts";
@@ -97,7 +97,6 @@ export interface KeyAccess {
 export const CLOCK_MS = 2000;
 const MOST_WRITES = 8;
 const RETRY_MS = 100;
-const INTERRUPTED = `clients or failing nodes have interrupted its writing ${MOST_WRITES} times`;
 const NO_VALUE = new Uint8Array(0);
 
 export function isExpired({ expiryMs }: Pick<KeyValue, "expiryMs">, nowMs: number): boolean {
@@ -173,13 +172,12 @@ export function smallPartOf(parts: Parts): Uint8Array | null {
 }
 
 async function writePlain(client: KeyAccess, item: KeyValue, replaces: boolean): Promise<boolean> {
-  for (let writes = 1; writes <= MOST_WRITES; writes++) {
-    const written = await client.batches.write(item, { replaces, isRepeated: writes > 1 });
+  for (const guard of GUARDS) {
+    const written = await client.batches.write(item, { replaces, guard });
     if (written === "too-large") throw new KeyRefused("its value is too large");
     if (written !== "again") return written === "ok";
-    if (writes > 1) await sleep(writes * RETRY_MS);
   }
-  throw new KeyRefused(INTERRUPTED);
+  throw new Error("the last guard depends on no stamp");
 }
 
 export async function deleteKey(client: KeyAccess, { database, key }: Place): Promise<void> {
@@ -203,7 +201,7 @@ async function writeStructure(client: KeyAccess, item: StructureItem, policy: Po
   if (value !== null) {
     const { database, key, kind, expiryMs } = item;
     const small = { bucket: 0, database, key, kind, version: 0, expiryMs, value };
-    const written = await client.batches.write(small, { replaces: policy === "replace", isRepeated: false });
+    const written = await client.batches.write(small, { replaces: policy === "replace" });
     if (written !== "again") return written === "ok";
   }
   for (let writes = 1; writes <= MOST_WRITES; writes++) {
@@ -211,7 +209,7 @@ async function writeStructure(client: KeyAccess, item: StructureItem, policy: Po
     if (status !== "lost") return status === "ok";
     await sleep(writes * RETRY_MS);
   }
-  throw new KeyRefused(INTERRUPTED);
+  throw new KeyRefused(`clients or failing nodes have interrupted its writing ${MOST_WRITES} times`);
 }
 
 async function writeParts(client: KeyAccess, item: StructureItem, policy: Policy): Promise<BackupAnswer["status"]> {
