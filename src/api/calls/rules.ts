@@ -13,7 +13,7 @@ import { MAX_LOCK_VALUE_BYTES } from "../../values/lock-value.ts";
 import { MAX_NUMBER, MAX_PAGE_ENTRIES, MAX_REQUEST_ID_BYTES } from "./logs/arguments.ts";
 import { TTL_MS } from "./lock-steps.ts";
 import { keyOf, MAX_KEY_BYTES } from "./arguments.ts";
-import { commandOfOperation, type NodeBatchOperation } from "./batch.ts";
+import { commandOfOperation, type NodeBatchOperation, trimsLog } from "./batch.ts";
 import type { Requests } from "./backend.ts";
 import { structureCall } from "./structures/structures.ts";
 
@@ -121,7 +121,10 @@ export const RULES: { readonly [Name in RequestName]: Rule<Parameters<Requests[N
     ]),
     writes: () => true,
     key: ([[first]]) => keyOfOperation(first),
-    needs: ([operations]) => operations.map((operation) => [commandOfOperation(operation), keyOf(operation.key)]),
+    needs: ([operations]) => [
+      ...operations.map((operation): Need => [commandOfOperation(operation), keyOf(operation.key)]),
+      ...operations.filter(trimsLog).map(({ key }): Need => ["xtrim", keyOf(key)]),
+    ],
     isOrdered: false,
   },
   waitForChange: { ...onKey("read", ["get"]), waits: () => true },
@@ -158,17 +161,21 @@ export const RULES: { readonly [Name in RequestName]: Rule<Parameters<Requests[N
       z.boolean(),
     ]),
   },
-  "logs.append": onKey(
-    "write",
-    ["xadd"],
-    z.strictObject({
-      entry: bytes,
-      requestId: bytes.refine(({ length }) => length > 0 && length <= MAX_REQUEST_ID_BYTES).optional(),
-      after: whole.optional(),
-      expectedIndex: whole.min(1).optional(),
-      maxLength: whole.min(1).optional(),
-    }),
-  ),
+  "logs.append": {
+    ...onKey(
+      "write",
+      [],
+      z.strictObject({
+        entry: bytes,
+        requestId: bytes.refine(({ length }) => length > 0 && length <= MAX_REQUEST_ID_BYTES).optional(),
+        after: whole.optional(),
+        expectedIndex: whole.min(1).optional(),
+        maxLength: whole.min(1).optional(),
+      }),
+    ),
+    needs: ([key, { maxLength }]) =>
+      (maxLength === undefined ? ["xadd"] : ["xadd", "xtrim"]).map((command) => [command, key]),
+  },
   "logs.trim": onKey(
     "write",
     ["xtrim"],

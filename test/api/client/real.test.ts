@@ -106,6 +106,24 @@ it("needs the rights to each range until its commit, and to the key of a fence",
   expect(await db.deletePrefix("b/")).toBe(1);
 });
 
+it("needs the right to trim for an append with maxLength, and the rights of the writes that it defers", async () => {
+  const { listen, admin } = await loneServer({ secret });
+  await admin.ask("ACL", "SETUSER", "ann", "on", ">password", "~ann/*", "+@all", "-xtrim");
+  const db = await client([listen], { user: "ann", password: "password" });
+  const append = { type: "logs.append", key: "ann/log", value: "v" } as const;
+  await db.transaction((tx) => tx.batch([append]));
+  const forbidden = [
+    () => db.logs.trim("ann/log", { upTo: 1 }),
+    () => db.logs.append("ann/log", "v", { maxLength: 1 }),
+    () => db.batch([{ ...append, maxLength: 1 }]),
+    () => db.transaction((tx) => tx.logs.append("ann/log", "v", { maxLength: 1 })),
+    () => db.transaction((tx) => tx.batch([{ ...append, maxLength: 1 }])),
+    () => db.transaction((tx) => Promise.all([tx.batch([append]), tx.set("bob/1", "v")])),
+  ];
+  for (const call of forbidden) await expect(call(), String(call)).rejects.toMatchObject({ code: "DENIED" });
+  expect(await db.logs.info("ann/log")).toMatchObject({ first: 1, last: 1 });
+});
+
 it("gets no reports that name keys without SCAN, and can still follow one log", { tags: "slow" }, async () => {
   const { listen, admin } = await loneServer({ secret });
   await admin.ask("ACL", "SETUSER", "ann", "on", ">password", "~*", "+@all", "-scan");
