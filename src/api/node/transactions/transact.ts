@@ -70,9 +70,14 @@ export class Transaction<Result> implements RunOwner {
     }
   }
 
-  /** A first run that did not wait would spoil the runs of the queue, and these would need claims. */
+  /**
+   * A first run that did not wait would spoil the runs of the queue, and these would need claims. It has met no conflict yet, so
+   * the time that it has taken must not make it fail.
+   */
   async beforeCommit(keys: readonly Key[]): Promise<void> {
-    if (this.hasTurn || !this.#ways.conflicts.hasAny(keys)) return;
+    const { patience } = this;
+    if (this.hasTurn || !this.#ways.conflicts.hasAny(keys) || patience.leftMs === 0) return;
+    patience.excuse(patience.ageMs);
     for (const key of keys) this.reserved.add(key);
     await this.#takeTurn(keys);
   }
