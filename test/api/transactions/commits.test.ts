@@ -33,6 +33,19 @@ onNodeAndClient("shows a set to later calls, and refuses to read a key of its ba
   expect([(await db.getMany(["a", "count"])).join(), await db.expiresAt("a")]).toEqual(["3,1", expect.any(Number)]);
 });
 
+onNodeAndClient("refuses a check of a key that it has written, because that would miss the write", async ({ db }) => {
+  const free = { type: "check", key: "name", exists: false } as const;
+  const claim = (tx: NodeTransaction) => tx.batch([free, { type: "put", key: "name", value: "ann" }]);
+  for (const write of [claim, (tx: NodeTransaction) => tx.set("name", "bob")])
+    await expect(db.transaction((tx) => write(tx).then(() => claim(tx)))).rejects.toMatchObject(INVALID);
+  await db.transaction(async (tx) => {
+    await tx.get("name");
+    await tx.batch([free]);
+    await tx.set("name", "eve");
+  });
+  expect(String(await db.get("name"))).toBe("eve");
+});
+
 onNodeAndClient("names the condition or the operation that fails, and writes nothing", async ({ db }) => {
   const operations = [
     COUNT,
@@ -102,6 +115,24 @@ onNodeAndClient("stops waiting for its turn at its limit or signal", async ({ db
   await Promise.all(others);
   expect(String(await db.get("count"))).toBe("20");
 });
+
+onNodeAndClient(
+  "commits a first run beyond its limit, also after the conflict of another",
+  async ({ db, other, sim }) => {
+    const loseOnce = (): Promise<unknown> => {
+      let rival: Promise<bigint> | undefined;
+      return db.transaction((tx) => tx.increment("count").then(() => (rival ??= other.increment("count"))));
+    };
+    const slow = (ms: number) => async (tx: NodeTransaction) => {
+      await tx.get("warm");
+      await sim.sleep(ms);
+      await loseOnce();
+      return tx.increment("count");
+    };
+    expect(await db.transaction(slow(5), { timeoutMs: 0 })).toBe(3n);
+    expect(await db.transaction(slow(10_100))).toBe(6n);
+  },
+);
 
 onNodeAndClient("takes a key that is absent before and after for unchanged", async ({ db, other }) => {
   let runs = 0;
