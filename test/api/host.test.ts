@@ -61,6 +61,13 @@ it("nodes and stores work under fake timers", async () => {
   await Promise.all([level.close(), node.close()]);
 });
 
+it("a read ends within the default time limit after a faked Date has jumped past its expiry", async () => {
+  const { first: node } = await openCluster(1, { requestMs: 3000 });
+  await node.set("session", "ann", { ttlMs: 3_600_000 });
+  fakeTimers({ toFake: ["Date"], now: Date.now() + 7_200_000 });
+  expect(await node.get("session")).toBeNull();
+});
+
 describe("a burst of calls", () => {
   it("keeps its order, and ends before the node closes", async () => {
     const { first: node } = await openCluster(1);

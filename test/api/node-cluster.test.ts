@@ -115,6 +115,24 @@ describe("a watch", () => {
     expect(await waiting).toMatchObject({ done: false });
   });
 
+  it("is released when it is closed", async () => {
+    setFlagsFromString("--expose-gc");
+    const collect = runInNewContext("gc") as () => void;
+    const { first: node } = await openCluster(1);
+    const closed = async (): Promise<WeakRef<object>> => {
+      const watch = node.watch({ prefix: "inbox/" });
+      await watch.ready;
+      watch.close();
+      return new WeakRef(watch);
+    };
+    const watch = await closed();
+    const isKept = (): boolean => {
+      collect();
+      return watch.deref() !== undefined;
+    };
+    await expect.poll(isKept, PATIENT).toBe(false);
+  });
+
   it("catches up if it was not read for long", { tags: "slow" }, async () => {
     const { first: node } = await openCluster(1, { storage: { ...STORAGE, size: "512MiB" } });
     const watch = node.watch({});
