@@ -1,6 +1,7 @@
-/** Mutants of L12 and L13, which the profile "client-ranges" must catch, for `npm run mutants`. */
+/** Mutants of L12, L13 and T26, which the profile "client-ranges" must catch, for `npm run mutants`. */
 import { Deletion } from "../../../src/api/node/ranges/deletions.ts";
 import { RangeCheck } from "../../../src/api/node/ranges/range-check.ts";
+import { Executor } from "../../../src/executor/executor.ts";
 import { SpanGuard } from "../../../src/executor/lists/span-guard.ts";
 import { ClusterKeys } from "../../../src/services/keys/cluster-keys.ts";
 import { DOUBTFUL } from "../../../src/replica/group-names.ts";
@@ -38,6 +39,11 @@ const MUTANTS = [
     name: "deletion-hides-its-fence",
     rule: "L13",
     apply: around(Deletion, "run", async (run, given) => (await run(...given)) ?? 0),
+  },
+  {
+    name: "blind-deletion-skips-its-fence",
+    rule: "T26",
+    apply: around(Executor, "deleteBlindly", (remove, [keys, , done]) => remove(keys, null, done)),
   },
 ];
 

@@ -254,17 +254,14 @@ export class ConnectionWorkload implements Workload {
   #timed(server: SimulatedServer, client: Client): void {
     const world = this.#world;
     const startUs = world.nowUs();
-    const { figures } = server.node.commits;
-    const conflictsBefore = figures.conflicts;
     this.#send(server, [this.#requests.setBoth(this.#keys)], "connection", (hasSucceeded) => {
       // The wait for a turn behind commands that succeed does not count.
       const sinceUs = Math.max(startUs, (server.isNarrow && this.#servedUs.get(server.nodeId)) || 0);
       const tookMs = (world.nowUs() - sinceUs) / 1000;
       const wasPaused = (this.#pausedUs.get(client.nodeId) ?? -1) >= startUs;
-      // A call that succeeds has made progress, and so may begin its last attempt much later. A lost attempt is progress
-      // too, after which the call has its whole time again (C31).
-      const hasLost = figures.conflicts > conflictsBefore;
-      const timeouts = PATIENCE + (hasSucceeded ? MOST_TIMEOUTS - 1 : Number(hasLost));
+      // A call that succeeds has made progress, and so may begin its last attempt much later. One that fails can have
+      // had a late answer to its load, or a lost attempt, after which it has its whole time again (C31).
+      const timeouts = PATIENCE + (hasSucceeded ? MOST_TIMEOUTS - 1 : 1);
       if (!wasPaused && tookMs > timeouts * (world.plan.tuning.requestMs ?? REQUEST_MS) + PAUSE_MS)
         world.report("time limit", `an MSET from ${startUs} at ${client.nodeId} was answered after ${tookMs} ms`);
       client.done(hasSucceeded);
