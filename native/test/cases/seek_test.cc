@@ -184,15 +184,16 @@ LargeWrites WriteLargeValues(uint64_t value_bytes, bool has_small) {
   CHECK(fixture.Open().ok());
   const std::string value(value_bytes, 'v');
   const uint64_t began_ns = disk.model().now_ns();
-  const auto large_keys = [&] { return fixture.Stats().keys - fixture.Load("small").slots; };
+  // Rounded, because live bytes include listings, whose share of each record varies.
+  const auto durable_values = [&] { return (fixture.Stats().live_bytes + value_bytes / 2) / value_bytes; };
   LargeWrites result;
   uint64_t done = 0;
   for (uint64_t sent = 0; done * value_bytes < (has_small ? 32u : 192u) << 20;) {
     for (; sent < done + kCallers; ++sent) fixture.Submit({{OpKind::kPut, std::to_string(sent), 0, 0, 1, value}});
     if (has_small) fixture.Submit({{OpKind::kPut, "small", 0, 0, 1, "v"}});
-    const uint64_t before = large_keys();
+    const uint64_t before = durable_values();
     fixture.store->Step(nullptr);
-    const uint64_t values = large_keys() - before;
+    const uint64_t values = durable_values() - before;
     result.most_in_run = std::max(result.most_in_run, values);
     done += values;
   }
