@@ -274,6 +274,9 @@ describe("limits", () => {
     scene.stopBefore(step, 1, NEW);
     for (let at = 0; scene.write(1, `filler${at}`, append("x".repeat(100_000))).status === "ok";) at++;
     scene.run(500);
+    // The other nodes can still have room for some small values.
+    for (let at = 0; scene.change(2, { [`c${at}`]: NEW.a, [`d${at}`]: NEW.b }).status === "ok";) at++;
+    scene.run(500);
     expect(scene.change(2, { c: NEW.a, d: NEW.b })).toMatchObject({ status: "not-applied", code: "DISKFULL" });
     const remove = { kind: "remove", condition: { kind: "none" }, returnOld: true } as const;
     for (const name of ["b", "a"]) expect(scene.write(2, name, remove)).toMatchObject({ status: "ok", result: value });
