@@ -73,6 +73,7 @@ class Realm {
       randomBytes: (length: number) => this.#randomBytes(length),
       randomUUID: () => this.#randomBytes(18).toString("hex"),
     },
+    "storage/file-sync.ts": { syncFile: (handle: { sync(): Promise<void> }) => handle.sync() },
     "storage/make-directory.ts": { makeDirectory: () => undefined },
     "storage/real-timers.ts": this.#timers(),
   };
