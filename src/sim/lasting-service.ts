@@ -106,6 +106,8 @@ export class LastingService implements ReplicaService {
 
   /** Call this when the node has a new process. */
   onOpened(): void {
+    // The process can die before anybody has asked for statistics.
+    this.#lastStats ??= this.#node()?.stats() ?? null;
     if (this.#listener === null) return;
     this.#node()?.listen((...change) => {
       this.#listener?.(...change);

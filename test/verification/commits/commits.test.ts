@@ -9,6 +9,10 @@ it("finds nothing beside a backup, a flush and a restore", { tags: "slow" }, asy
   expect(Object.keys(counts)).toEqual(expect.arrayContaining(["committed", "repeated", "audited", "flush", "restore"]));
 });
 
+it("goes on if a node dies before its first statistics", { tags: "slow" }, async () => {
+  expect((await runCommits(24)).violations).toEqual([]);
+});
+
 it.each(suite.mutants.map(({ name }) => name))("catches the mutant %s", { tags: "slow" }, async (name) => {
   expect(await suite.kill(name, 1)).not.toBe(null);
 });
