@@ -58,7 +58,7 @@ function hashOf(value: Uint8Array | null): string {
 }
 
 /** Names of the previous release that the changelog tells users to give up. */
-const REMOVED: Readonly<Record<string, RegExp>> = { scripts: /^sim:versions$/ };
+const REMOVED: Readonly<Record<string, RegExp>> = { scripts: /^(sim:versions|bench:(import|moves|start))$/ };
 
 /** That of this checkout. It takes a process for each command, so all kinds share it. */
 let surface: Promise<Surface> | undefined;
