@@ -1,5 +1,5 @@
 /** Redis clients that send pipelines on a few keys. A subscriber at each node reads these keys when it gets a message. */
-import { MOST_TIMEOUTS } from "../../../../src/executor/tuning.ts";
+import { LONG_WORK_SHARE, MOST_TIMEOUTS } from "../../../../src/executor/tuning.ts";
 import { userKey } from "../../../../src/base/key.ts";
 import { type Host, type NodeProcess, REQUEST_MS } from "../../../../src/sim/nodes.ts";
 import type { RespValue } from "../../../support/reply.ts";
@@ -32,6 +32,8 @@ export class ConnectionWorkload implements Workload {
   readonly #pausedUs = new Map<string, number>();
   /** When a command of a pipeline last succeeded at each machine. */
   readonly #servedUs = new Map<string, number>();
+  /** When each server last got all values of a load. */
+  readonly #loadedUs = new WeakMap<SimulatedServer, number>();
   #history: SentPipeline[] = [];
   readonly #histories: SentPipeline[][] = [];
   #keys: readonly string[] = [];
@@ -65,8 +67,21 @@ export class ConnectionWorkload implements Workload {
     const server: SimulatedServer =
       this.#servers.get(process) ??
       new SimulatedServer(this.#world, host, process, process.opened, () => this.#subscribe(server));
+    if (!this.#servers.has(process)) this.#watchLoads(server);
     this.#servers.set(process, server);
     return server;
+  }
+
+  #watchLoads(server: SimulatedServer): void {
+    const { commits } = server.node;
+    const load = commits.load.bind(commits);
+    commits.load = (keys, how, done, ifIntent) => {
+      const onLoaded: typeof done = (all, areJoint) => {
+        if (all.every(({ status }) => status === "ok")) this.#loadedUs.set(server, this.#world.nowUs());
+        done(all, areJoint);
+      };
+      load(keys, how, onLoaded, ifIntent);
+    };
   }
 
   #subscribe(server: SimulatedServer): void {
@@ -254,15 +269,20 @@ export class ConnectionWorkload implements Workload {
   #timed(server: SimulatedServer, client: Client): void {
     const world = this.#world;
     const startUs = world.nowUs();
+    const { figures } = server.node.commits;
+    const conflictsBefore = figures.conflicts;
     this.#send(server, [this.#requests.setBoth(this.#keys)], "connection", (hasSucceeded) => {
       // The wait for a turn behind commands that succeed does not count.
       const sinceUs = Math.max(startUs, (server.isNarrow && this.#servedUs.get(server.nodeId)) || 0);
       const tookMs = (world.nowUs() - sinceUs) / 1000;
       const wasPaused = (this.#pausedUs.get(client.nodeId) ?? -1) >= startUs;
-      // A call that succeeds has made progress, and so may begin its last attempt much later. One that fails can have
-      // had a late answer to its load, or a lost attempt, after which it has its whole time again (C31).
-      const timeouts = PATIENCE + (hasSucceeded ? MOST_TIMEOUTS - 1 : 1);
-      if (!wasPaused && tookMs > timeouts * (world.plan.tuning.requestMs ?? REQUEST_MS) + PAUSE_MS)
+      // A call that succeeds has made progress, and so may begin its last attempt much later. A lost attempt is progress
+      // too, and so is a load that took long. After each, the call has its whole time again (C31).
+      const requestMs = world.plan.tuning.requestMs ?? REQUEST_MS;
+      const hasLost = figures.conflicts > conflictsBefore;
+      const hasLoadedLate = (this.#loadedUs.get(server) ?? 0) - startUs > 1000 * requestMs * LONG_WORK_SHARE;
+      const timeouts = PATIENCE + (hasSucceeded ? MOST_TIMEOUTS - 1 : Number(hasLost || hasLoadedLate));
+      if (!wasPaused && tookMs > timeouts * requestMs + PAUSE_MS)
         world.report("time limit", `an MSET from ${startUs} at ${client.nodeId} was answered after ${tookMs} ms`);
       client.done(hasSucceeded);
     });
