@@ -121,7 +121,8 @@ export class NodeBackend implements Backend {
     return this.life
       .runTransaction(() => transaction.end())
       .finally(() => {
-        const [{ noteDuration }, durationUs] = [this.#node.entrance, this.clock.microseconds() - sinceUs];
+        const { noteDuration } = this.#node.entrance;
+        const durationUs = this.clock.microseconds() - sinceUs;
         if (noteDuration?.isSlow(durationUs) === true)
           noteDuration.note({ ...this.#facts, name: "transaction", keys: transaction.keys(), durationUs });
       });

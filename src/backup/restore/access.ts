@@ -159,7 +159,8 @@ export class RestoreAccess {
 
   /** Comes before the first write, with the result of `check`. `checkHeld` can still refuse. If it throws, no key has changed. */
   async begin(hold: RestoreRequest | null, versions: SavedVersions, checkHeld: () => Promise<void>): Promise<void> {
-    const [target, { exact, policy, right }] = [this.#target, this.#options];
+    const target = this.#target;
+    const { exact, policy, right } = this.#options;
     const how = exact === true ? ", with --exact" : policy === "replace" ? ", with --replace" : "";
     const begins = `all keys${this.#selection.text.slice(0, LOGGED_CHARACTERS)} from the backup of ${this.#manifest.finishedAt}${how}`;
     await right.begin(this.#coversAll ? ALL_KEYS : scopeOf(this.#selection));
