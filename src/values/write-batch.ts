@@ -185,7 +185,7 @@ export interface Premises {
 }
 
 /**
- * A batch that tells why it has failed, or checks that a key exists. It has neither `checks` nor `conditions`, so a host of the
+ * A batch that reports why it has failed, or checks that a key exists. It has neither `checks` nor `conditions`, so a host of the
  * previous release throws before it judges anything, and the batch returns to its node (A6).
  */
 interface JudgedBatch extends Omit<NumberedBatch, "conditions"> {

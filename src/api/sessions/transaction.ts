@@ -98,7 +98,7 @@ export class SessionTransaction {
     }
   }
 
-  /** Ends its waits. A commit that is under way goes on. */
+  /** Ends its waits. A commit that is under way continues. */
   cancel(): void {
     this.#cancelled.abort();
   }

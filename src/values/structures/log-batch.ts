@@ -49,7 +49,7 @@ export function findEarlierTry(requests: readonly Request[], keyspace: Keyspace)
       if (typeof index === "number") return [key, index];
       if (index !== null) forgotten ??= [key, index];
     } catch (error) {
-      if (error !== PAGE_MISS) throw error; // otherwise the run is void, and goes on to find its other pages (C8)
+      if (error !== PAGE_MISS) throw error; // otherwise the run is void, and continues to find its other pages (C8)
     }
   }
   return forgotten;

@@ -9,7 +9,7 @@ it("finds nothing beside a backup, a flush and a restore", { tags: "slow" }, asy
   expect(Object.keys(counts)).toEqual(expect.arrayContaining(["committed", "repeated", "audited", "flush", "restore"]));
 });
 
-it("goes on if a node dies before its first statistics", { tags: "slow" }, async () => {
+it("continues if a node dies before its first statistics", { tags: "slow" }, async () => {
   expect((await runCommits(24)).violations).toEqual([]);
 });
 

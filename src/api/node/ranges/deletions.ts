@@ -79,7 +79,7 @@ export class Deletion {
     }
   }
 
-  /** With a fence, the alternative reads all values, so it pays to wait. A request does that in vain only once. */
+  /** With a fence, the alternative reads all values, so it pays to wait. After one wait without effect, a request waits no more. */
   async #patiently(keys: readonly Key[]): Promise<BlindDeletion> {
     let blind = await this.#blindly(keys);
     for (const pauseMs of this.#fence !== null && this.#isPatient ? PAUSES_MS : []) {

@@ -125,7 +125,7 @@ export class KeyDraft {
     const put = this.#put;
     if (put === null) return this.#enqueue(step);
     this.#put = null;
-    // The function was told that this write has succeeded.
+    // This write has already returned success to the function.
     this.#enqueue(putStep(this.key, put.value, put.expiry)).catch((error: unknown) => (this.#run.failure ??= error));
     return this.#enqueue(step);
   }
