@@ -4,7 +4,7 @@
  */
 import { fsyncSync } from "node:fs";
 import type { FileHandle } from "node:fs/promises";
-import { getSystemErrorMessage, getSystemErrorName } from "node:util";
+import { getSystemErrorMap } from "node:util";
 import { StoreOpenError } from "./errors.ts";
 import { type Addon, loadAddon } from "./native/addon.ts";
 
@@ -32,6 +32,6 @@ function engine(): Addon {
 /** The error has the form of Node's own. */
 function throwIfFailed(errno: number): void {
   if (errno === 0) return;
-  const code = getSystemErrorName(errno);
-  throw Object.assign(new Error(`${code}: ${getSystemErrorMessage(errno)}, fsync`), { code, errno, syscall: "fsync" });
+  const [code, message] = getSystemErrorMap().get(errno) ?? ["UNKNOWN", `system error ${errno}`];
+  throw Object.assign(new Error(`${code}: ${message}, fsync`), { code, errno, syscall: "fsync" });
 }
