@@ -207,6 +207,14 @@ export class CheckedBatch {
     );
   }
 
+  /** The logs in which an append expects a certain index. */
+  checkedLogs(): Key[] {
+    return this.keys.filter((_, at) => {
+      const write = this.writes[at];
+      return write?.kind === "logs.append" && appendOf(write.words).expectedIndex !== undefined;
+    });
+  }
+
   #add(operation: NodeBatchOperation, maxValueBytes: number, showsVersion: boolean): void {
     checkFields(operation);
     const key = keyOf(operation.key);

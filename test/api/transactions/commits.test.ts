@@ -46,6 +46,17 @@ onNodeAndClient("refuses a check of a key that it has written, because that woul
   expect(String(await db.get("name"))).toBe("eve");
 });
 
+onNodeAndClient("judges `expectedIndex` only where it counts the earlier appends of the run", async ({ db }) => {
+  const appendAt = (expectedIndex: number) => [{ type: "logs.append", key: "log", value: "b", expectedIndex }] as const;
+  const mixed = db.transaction(async (tx) => tx.batch(appendAt((await tx.logs.append("log", "a")) + 1)));
+  await expect(mixed).rejects.toMatchObject({ ...INVALID, message: expect.stringContaining("tx.logs.append") });
+  await db.transaction(async (tx) => {
+    await tx.batch(appendAt(1));
+    await tx.batch(appendAt(2));
+  });
+  expect(await db.logs.append("log", "c")).toBe(3);
+});
+
 onNodeAndClient("names the condition or the operation that fails, and writes nothing", async ({ db }) => {
   const operations = [
     COUNT,

@@ -164,9 +164,12 @@ export class Run implements RangedRun, Drafts {
     this.checkOpen();
     const batch = CheckedBatch.of(operations, this.maxValueBytes());
     if (batch.trims) this.checkMayTrim();
-    // The commit judges all checks before its first write.
-    if (batch.checks.some(([key]) => this.drafts.get(key)?.mayChange === true || this.#batched?.has(key) === true))
+    // The commit judges all conditions before its first write.
+    const isWritten = (key: Key): boolean => this.drafts.get(key)?.mayChange === true;
+    if (batch.checks.some(([key]) => isWritten(key) || this.#batched?.has(key) === true))
       throw invalid("a check of `tx.batch` sees no write of its transaction, so check the key before you write it");
+    if (batch.checkedLogs().some(isWritten))
+      throw invalid("`expectedIndex` in `tx.batch` sees no write outside it, so use `tx.logs.append` for this log");
     this.appends.addAll(batch.requests());
     this.#batches.push(batch);
     for (const { type } of operations) this.#operations.push({ type });
