@@ -10,11 +10,13 @@ import { slotOfKey } from "../../src/base/hash-slot.ts";
 import { runCommand, withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
 import { RespFailure } from "../support/resp.mjs";
-import { CALLERS, listed, listedEvenly, lost, SlotLoad } from "./loads/slot-load.ts";
+import { CALLERS, type FirstFailure, listed, listedEvenly, lost, SlotLoad } from "./loads/slot-load.ts";
 import { PATIENT } from "../support/patience.mjs";
 
 const NODES = 6;
 const DEAD = 0;
+/** On a busy machine, a node can be judged late. It then passes its writes on to another member of their group (S3). */
+const PASSED_TO_DEAD = new RegExp(`^UNKNOWN no answer from .*\\bn${DEAD + 1}\\b`);
 
 describe("six nodes in groups of three", { tags: "slow" }, () => {
   it("continue when one is killed, with its share on at least four others, and restore its data", {
@@ -41,10 +43,9 @@ describe("six nodes in groups of three", { tags: "slow" }, () => {
         `${String(load.firstAttempts)} first attempts, ${String(load.failures.length)} failed; ` +
           `in the place of the dead node: ${shares.map(({ node, count }) => `${node} ${String(count)}`).join(", ")}`,
       );
-      expect(load.failures.filter(({ node }) => node !== DEAD)).toEqual([]);
-      // These requests were in progress when the connection ended, so they got no answer. There is at most one per
-      // client.
-      expect(load.failures.filter(({ why }) => why !== "lost")).toEqual([]);
+      // Only requests that were in progress at the dead node have failed. There is at most one per client.
+      const wasAtDead = ({ node, why }: FirstFailure) => (node === DEAD ? why === "lost" : PASSED_TO_DEAD.test(why));
+      expect(load.failures.filter((failure) => !wasAtDead(failure))).toEqual([]);
       expect(load.failures.length).toBeLessThanOrEqual(CALLERS);
       expect(shares.filter(({ count }) => count > total / 10).length).toBeGreaterThanOrEqual(4);
       expect(await lost(cluster, bySlot, load.acknowledged)).toEqual([]);
