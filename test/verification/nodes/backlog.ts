@@ -299,6 +299,8 @@ export class BacklogWorkload implements Workload {
     const keys = Array.from({ length: Math.ceil(BEHIND_LINK.bytes / value.length) }, (_, at) => `bridged:${at}`);
     for (const key of keys) yield* this.#ask([["SET", key, value]], bridge);
     this.#world.count(BROKEN_LINK_COUNT);
+    // The padding of a collection's small runs, and an extent that is sealed early, take headroom only until the next merge.
+    for (let ms = 0; headroom() < leastBytes && ms < BEHIND_LINK.noticeMs; ms += 50) yield* this.#pause(50);
     if (headroom() < leastBytes)
       this.#world.report(
         "backlog",
