@@ -12,7 +12,7 @@
  * @property {RegExp} [evidence] a run that succeeds without this output has checked nothing
  * @property {string} [inputs] a hash of all that decides its result. After a success, it runs again only with another hash
  * @property {boolean} [isTimed] it limits pauses or rates, which it cannot judge on a busy machine
- * @property {boolean} [sharesMachine] it uses one core, and can run beside others of this kind
+ * @property {boolean} [sharesMachine] it judges no times, and can run beside others of this kind
  * @property {() => void} [cleanUp]
  */
 

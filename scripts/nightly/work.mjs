@@ -90,11 +90,10 @@ function longTests() {
     files.filter((file) => text.test(readFileSync(join(root, file), "utf8")));
   const timed = containing(/\bTIMED\b/);
   /** @type {(part: string, tags: string, paths: string[]) => Part} */
-  const unit = (part, tags, paths) => ({
-    part,
-    ...vitest(`--tags-filter=${tags}`, ...paths),
-    isTimed: timed.some((file) => paths[0]?.startsWith(file)),
-  });
+  const unit = (part, tags, paths) => {
+    const isTimed = timed.some((file) => paths[0]?.startsWith(file));
+    return { part, ...vitest(`--tags-filter=${tags}`, ...paths), isTimed, sharesMachine: !isTimed };
+  };
   const list = "npx vitest list --tags-filter=long --includeTaskLocation --json".split(" ");
   /** @type {{ name: string, file: string, location: { line: number } }[]} */
   const tagged = jsonOf(list.toSpliced(3, 0, ...containing(/tags: .*"long"|@module-tag long/)));
@@ -140,12 +139,15 @@ export function stepsOfUnits(scale, seed) {
     () => [{ argv: npm(line), minutes }];
   /** @type {(parts: string[], line: string) => Part[]} */
   const each = (parts, line) => parts.map((part) => ({ part, argv: npm(line, part) }));
+  /** @type {(parts: Part[]) => Part[]} */
+  const sideBySide = (parts) => parts.map((part) => ({ ...part, sharesMachine: true }));
   /** @type {(line: string) => () => Part[]} */
   const models = (line) => () =>
     Object.entries(jsonOf(npm(`${line} --hashes`))).map(([part, inputs]) => ({
       part,
       inputs,
       argv: npm(`${line} --scope`, part),
+      sharesMachine: true,
     }));
   /** @type {(name: string) => () => Promise<Part[]>} */
   const suite = (name) => async () =>
@@ -153,17 +155,13 @@ export function stepsOfUnits(scale, seed) {
   const removeDebugAddon = () => rmSync(join(root, "build/Debug"), { recursive: true, force: true });
   return {
     "long tests": () => [...longTests(), { part: "native", argv: npm(`test:native --seed ${seed}`), minutes: 5 }],
-    mutants: () =>
-      each(jsonOf(npm("mutants --list --json")), "mutants --effort 10 --only").map((part) => ({
-        ...part,
-        sharesMachine: true,
-      })),
+    mutants: () => sideBySide(each(jsonOf(npm("mutants --list --json")), "mutants --effort 10 --only")),
     model: models("model --large"),
     "model mutants": models("model --mutants"),
     benchmarks,
     sweep: one("sweep", 10),
     packages: suite("apps"),
-    "suite of Redis": scale < 1 ? quickSuiteOfRedis : suite("redis"),
+    "suite of Redis": scale < 1 ? quickSuiteOfRedis : async () => sideBySide(await suite("redis")()),
     "suites of PHP": suite("php"),
     clients: () =>
       ["restart", "kill", "freeze", "cut"].map((part) => ({

@@ -40,7 +40,8 @@ function privateApt(folder) {
 export function sourceOf(name, ...patterns) {
   const folder = join(WORK, `source-${name}`);
   if (existsSync(folder)) return folder;
-  const cwd = emptyFolder(`download-${name}`);
+  // Several parts of a suite can begin at the same time.
+  const cwd = emptyFolder(`download-${name}-${process.pid}`);
   const apt = privateApt(cwd);
   spawnSync("apt-get", [...apt, "update"]); // fails if a third party's archive has no sources
   execFileSync("apt-get", [...apt, "source", "--download-only", name], { cwd, stdio: "pipe" });
@@ -52,7 +53,7 @@ export function sourceOf(name, ...patterns) {
   ];
   mkdirSync(join(cwd, "tree"));
   execFileSync("tar", ["-xf", archive, "-C", "tree", ...options, ...patterns], { cwd });
-  renameSync(join(cwd, "tree"), folder);
+  if (!existsSync(folder)) renameSync(join(cwd, "tree"), folder);
   rmSync(cwd, { recursive: true });
   return folder;
 }
