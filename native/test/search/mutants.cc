@@ -101,7 +101,7 @@ bool CaughtWithShortReach(uint64_t number, uint64_t seed) {
 
 bool CaughtByStaleCopies(uint64_t number, uint64_t seed) {
   ReachCounts counts;
-  return !SpreadStore(2 * seed).Judge(seed + number, &counts).empty();
+  return !SpreadStore(2 * (seed + number)).Judge(seed + number, &counts).empty();
 }
 
 bool CaughtBehindDeletion(uint64_t, uint64_t) { return !JudgePutBehindDeletion(); }

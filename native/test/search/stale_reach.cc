@@ -16,8 +16,15 @@ std::string FindingsOf(Fixture* fixture, const std::vector<std::string>& keys) {
   return text + "\n" + Dump(fixture, keys);
 }
 
-// Returns the number of copies that state `stale` now. At least two copies remain valid.
-size_t DamageCopies(SimDisk* disk, uint32_t stale, SimRandom* random) {
+void RemoveReach(Fixture* fixture) {
+  for (size_t i = 0; i < fixture->options.volumes.size() * kSuperCopies; ++i) {
+    SetReachOfCopy(fixture->disk(i / kSuperCopies).get(), i % kSuperCopies, kWholeVolume);
+  }
+}
+
+// Returns the number of copies that state `stale` now. At least two copies remain valid. A destroyed copy takes its end
+// mark along (D45), so `whole` loses it too.
+size_t DamageCopies(SimDisk* disk, SimDisk* whole, uint32_t stale, SimRandom* random) {
   size_t stale_copies = 0;
   size_t destroyed = 0;
   for (size_t copy = 0; copy < kSuperCopies; ++copy) {
@@ -26,7 +33,7 @@ size_t DamageCopies(SimDisk* disk, uint32_t stale, SimRandom* random) {
       SetReachOfCopy(disk, copy, stale);
       ++stale_copies;
     } else if (random->Chance(60) && ++destroyed <= 2) {
-      disk->FlipBits(place + offsetof(Superblock, reach), 16);
+      for (SimDisk* one : {disk, whole}) one->FlipBits(place + offsetof(Superblock, reach), 16);
       if (random->Chance(50)) disk->MakeUnreadable(place / kBlockBytes);
     }
   }
@@ -64,11 +71,12 @@ std::string SpreadStore::Judge(uint64_t seed, ReachCounts* counts) const {
   UncachedFixture whole(volumes, kSpreadBytes);
   tested.CopyDisks(original_);
   whole.CopyDisks(original_);
+  RemoveReach(&whole);
   const size_t volume = random.Below(volumes);
   const auto stale = static_cast<uint32_t>(4 + random.Below(14));
-  const bool are_all_stale = DamageCopies(tested.disk(volume).get(), stale, &random) == kSuperCopies;
+  const size_t stale_copies = DamageCopies(tested.disk(volume).get(), whole.disk(volume).get(), stale, &random);
   // Only the guard can expose four stale copies, so the damage is no longer than the guard then.
-  const uint64_t count = random.Below(1 + (are_all_stale ? g_reach_rule.guard_extents : 6));
+  const uint64_t count = random.Below(1 + (stale_copies == kSuperCopies ? g_reach_rule.guard_extents : 6));
   const uint64_t first = stale - random.Below(5);
   const std::vector<uint8_t> bytes(kSmallExtent - kBlockBytes, random.Chance(50) ? 0 : 0xa5);
   for (uint64_t extent = first; extent < first + count; ++extent) {
@@ -76,9 +84,6 @@ std::string SpreadStore::Judge(uint64_t seed, ReachCounts* counts) const {
       fixture->disk(volume)->WriteSectors(extent * kSmallExtent + kBlockBytes, bytes);
   }
   for (int opening = 0; opening < 2; ++opening) {
-    for (size_t i = 0; i < volumes * kSuperCopies; ++i) {
-      SetReachOfCopy(whole.disk(i / kSuperCopies).get(), i % kSuperCopies, kWholeVolume);
-    }
     if (!tested.Open().ok() || !whole.Open().ok()) return "cannot open";
     if (FindingsOf(&tested, keys_) != FindingsOf(&whole, keys_))
       return "the whole volumes show other records or losses";
@@ -87,6 +92,7 @@ std::string SpreadStore::Judge(uint64_t seed, ReachCounts* counts) const {
     counts->losses += opening == 0 && tested.report.unknown_losses > 0 ? 1 : 0;
     tested.Close();
     whole.Close();
+    RemoveReach(&whole);
   }
   return "";
 }
