@@ -22,7 +22,7 @@ import type { Folded, KeyInstance, Round } from "./key-instance.ts";
 import { firstVoters, grantFastBallot } from "./leader.ts";
 import { advanceByNotice, hasSpaceToAccept, learn, persistPosition, sendChosenEntry } from "./learner.ts";
 import type { AcceptedMessage, BehindMessage, PromiseMessage, SubmitRefusedMessage } from "./message.ts";
-import { endOverdue, finish } from "./outcome.ts";
+import { endOverdue, finish, testWaiting } from "./outcome.ts";
 import { leaderOf } from "./plog.ts";
 import { addVote, ALL, countVotes, hasVote, majorityOf, withoutVote } from "./quorum.ts";
 import {
@@ -188,7 +188,9 @@ function startAccept(context: Context, instance: KeyInstance, round: Round, effe
     // Propose nothing for a client whose deadline has passed (P12).
     if (context.tick >= instance.nextDeadlineTick) endOverdue(context, instance, effects);
     const { chosen } = instance.plog;
-    const isUntested = isOutline(chosen) && instance.testedPosition !== chosen.position;
+    // The bytes of an outline can have arrived since the last step, which could not look the operations up (P14).
+    if (!isOutline(chosen) && instance.testedPosition !== chosen.position) testWaiting(context, instance, effects);
+    const isUntested = instance.testedPosition !== chosen.position;
     const fold = isUntested || mustAwaitTime(context, instance) ? null : buildFold(context, instance);
     if ((fold?.entry ?? null) === null && mustRead(chosen, effects)) return;
     entry = fold?.entry ?? buildNoop(context, instance);

@@ -8,9 +8,10 @@ import { makeEntry } from "../../src/paxos/entry.ts";
 import type { ForwardMessage, Message, BehindMessage, ForwardReplyMessage } from "../../src/paxos/message.ts";
 import type { Operation, WriteOutcome } from "../../src/values/operation.ts";
 import { ORIGIN_BEHIND, refusal } from "../../src/paxos/outcome.ts";
+import { fillOutline, Outline } from "../../src/paxos/outline.ts";
 import { cutRequests } from "../../src/paxos/pause.ts";
 import { RETRY_TIMEOUT, set, Scenario } from "../verification/model/scenario.ts";
-import { entryAt, Unit } from "./unit.ts";
+import { entryAt, low, Unit } from "./unit.ts";
 
 /** Replica 1, which knows that position 1 is in use at its leader, replica 0. */
 function behindBusyLeader(): Unit {
@@ -108,6 +109,28 @@ it("a write that was taken back gets its large result, which the target cannot k
   reply(unit, forward, { status: "unknown", message: "too large to keep" });
   unit.receiveAndFlush(0, { type: "learn", key: unit.key, entry });
   expect(unit.writes).toMatchObject([{ status: "ok", result: { length: old.length } }]);
+});
+
+it("a repeated Forward is looked up if the bytes of the chosen entry arrive just before the last promise (P14)", () => {
+  const unit = new Unit(0);
+  const request = { replica: 1, incarnation: 1, counter: 1 };
+  const below = entryAt(1, "forwarded", 0, [{ id: request, position: 1, refusal: null, result: null, version: 1 }]);
+  unit.learn(below);
+  unit.receiveAndFlush(1, unit.prepare(2, low));
+  const sent = [...unit.ask(set("own")), ...unit.pass(4 * RETRY_TIMEOUT), ...unit.flush()];
+  const { key, position, ballot } = sent.findLast((message) => message.type === "prepare") ?? expect.fail();
+
+  const { plog } = unit.instance;
+  plog.chosen = new Outline(below, below.bytes.length);
+  const handoff = { targetIncarnation: unit.self.context.incarnation, sequence: 1, remainingTicks: 1000 };
+  unit.receive(1, { type: "forward", key, ...handoff, request, operation: set("forwarded"), since: 1 });
+  fillOutline(plog, below);
+
+  const vote = { key, position, ballot, granted: true, promised: ballot, chosenPosition: 1 };
+  const answers = unit.receiveAndFlush(2, { type: "promise", ...vote, accepted: NO_BALLOT, entry: null });
+  const { entry } = answers.find((message) => message.type === "accept") ?? expect.fail();
+  expect(Buffer.from(entry.value).toString()).toBe("own");
+  expect(answers.filter(({ type }) => type === "forward-reply")).toMatchObject([{ outcome: { position: 1 } }]);
 });
 
 describe("a write whose Submits come too late", () => {
