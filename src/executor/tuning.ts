@@ -18,7 +18,7 @@ export interface CommitOptions {
   readonly slowFlushUs: number;
   /** From this number of changed keys on, intents cost more time than the second fsync of shares (G9). */
   readonly sharedKeys: number;
-  /** A node is busy after so many samples with long waits and at least so many open keys, and until so many calm ones (G9). */
+  /** A node is busy after so many samples with long waits and at least so many open keys, and for the time of so many calm ones (G9). */
   readonly busy: { readonly samples: number; readonly leastKeys: number; readonly calmSamples: number };
   /** Writes of at least so many keys go to one host, when shares have waited for the time of so many decisions (H7). */
   readonly gathering: { readonly leastKeys: number; readonly waits: number };
@@ -87,22 +87,12 @@ export const MAX_LARGE_CLAIMS = 256;
 /** The check of a key that was only read costs about this part of an intent and its resolution. */
 export const READ_IN_CHANGES = 1 / 4;
 
-/** A slow disk counts as quick again below this part of `slowFlushUs`. */
-export const QUICK_AGAIN_SHARE = 3 / 4;
-
 export const BUSY = {
   /** A commit passes about four turns. If each waits this long, they cost as much as a second fsync. */
   waitUs: 2000,
-  /** For a node that is busy already. */
-  lastingWaitUs: 1500,
   sampleTicks: 100,
   /** The load is light after so many commits in a row beside few open keys. */
   lightCommits: 16,
-  /** So is it after this time without a commit. */
-  idleTicks: 10_000,
-  mostHeavyKeys: 32,
-  /** After a relapse, the node has to be calm for so many times as long. */
-  relapseFactor: 4,
 } as const;
 
 // ---- commits
@@ -110,7 +100,7 @@ export const BUSY = {
 /** Other nodes leave a transaction alone for so many retry timeouts, plus the time that its size needs at this pace (T6). */
 export const GRACE = { retryTimeouts: 4, keysPerMs: 4, bytesPerMs: 16 << 10 } as const;
 /** After a conflict, a node places shares one after the other for this time (G7). */
-export const IN_ORDER_TICKS = 1000;
+export const IN_ORDER = { ticks: 1000 } as const;
 
 /** A share that is not placed within this part of `timeouts.requestMs` is given up. Calls on other groups may share its batch (C56). */
 export const SHARE_FOR_PLACING = 1 / 4;
@@ -124,22 +114,17 @@ export const MOST_BYTES_BY_SHARES = 1 << 20;
 
 /**
  * Large writes gather at one host (H7). A share has waited if it takes more than `usualFactor` times as long as its decision.
- * It counts up to `mostFactor`, so that one stall is not enough. A node then sends `firstKeys` keys, and `keysForMeeting`
- * more for each one that meets a call of another node, up to `mostKeys` or the keys of `mostCalls` calls. It stops `lastingTicks`
- * after its last such call, or after `firstTicks` without one. When the keys are used up, it stops for `pauseTicks`, which grow unless
- * the trial had `provingMeetings`. A batch of unrelated calls has at most `bytes` of arguments, and `oldBytes` of loaded values.
+ * It counts up to `mostFactor`, so that one stall is not enough. A node then sends `keys` keys, and gets `keysForMeeting` of them
+ * back for each one that meets a call of another node. It stops `lastingTicks` after its last such call, or for `pauseTicks` when
+ * the keys are used up. A batch of unrelated calls has at most `bytes` of arguments, and `oldBytes` of loaded values.
  */
 export const GATHERING = {
   usualFactor: 2,
   mostFactor: 6,
-  firstKeys: 2048,
+  keys: 2048,
   keysForMeeting: 256,
-  mostKeys: 8192,
-  mostCalls: 128,
-  provingMeetings: 24,
-  firstTicks: 2000,
   lastingTicks: 10_000,
-  pauseTicks: { least: 500, most: 64_000 },
+  pauseTicks: 2000,
   bytes: 256 << 10,
   oldBytes: 512 << 10,
 } as const;

@@ -25,7 +25,7 @@ it.each([0, 1000])("ends soon if no keys meet, also after %i calls that did", (b
   expect(send(gathering, fromTick, 1000, 0) - fromTick).toBeLessThan(1000);
 });
 
-it("sends few calls if its shares keep seeming to wait, although no keys meet", () => {
+it("pauses between its trials if its shares keep seeming to wait, although no keys meet", () => {
   const gathering = new Gathering();
   let sent = 0;
   for (let tick = 0; tick < 300_000; tick += 10) {
@@ -34,7 +34,7 @@ it("sends few calls if its shares keep seeming to wait, although no keys meet", 
     gathering.onHosted(100, 0, tick);
   }
   expect(sent).toBeGreaterThan(100);
-  expect(sent).toBeLessThan(30_000 / 100);
+  expect(sent).toBeLessThan(30_000 / 10);
 });
 
 it("stops soon for a lone caller of small writes, however often large ones have met before", () => {
@@ -43,18 +43,5 @@ it("stops soon for a lone caller of small writes, however often large ones have 
   const tick = send(gathering, 0, 100, 5);
   let calls = 0;
   for (; gathering.isOn(tick); calls++) gathering.onHosted(8, 0, tick);
-  expect(calls).toBeLessThanOrEqual(GATHERING.mostCalls + 1);
-});
-
-it("lets its pauses grow although each trial meets one key by chance", () => {
-  const gathering = new Gathering();
-  let trials = 0;
-  for (let tick = 0; tick < 200_000; tick += 10) {
-    const wasOn = gathering.isOn(tick);
-    gathering.onTakingTurns(tick);
-    const begins = !wasOn && gathering.isOn(tick);
-    if (begins) trials++;
-    gathering.onHosted(8, Number(begins), tick);
-  }
-  expect(trials).toBeLessThan(12);
+  expect(calls).toBeLessThanOrEqual(GATHERING.keys / 8);
 });

@@ -7,12 +7,8 @@ import { GATHERING } from "../tuning.ts";
 export class Gathering {
   /** The keys that may still travel before the host has to report a further meeting. */
   #keysLeft = 0;
-  /** Since the trial began. */
-  #meetings = 0;
   #untilTick = -Infinity;
   #pausedUntilTick = -Infinity;
-  /** It doubles with each trial that fails. The first one may only have come before those of the other nodes. */
-  #pauseTicks: number = GATHERING.pauseTicks.least;
 
   isOn(tick: number): boolean {
     return tick < this.#untilTick;
@@ -21,24 +17,19 @@ export class Gathering {
   /** The shares of this node keep waiting. That is only a suspicion: a busy CPU can delay them too. */
   onTakingTurns(tick: number): void {
     if (this.isOn(tick) || tick < this.#pausedUntilTick) return;
-    this.#keysLeft = GATHERING.firstKeys;
-    this.#meetings = 0;
-    this.#untilTick = tick + GATHERING.firstTicks;
+    this.#keysLeft = GATHERING.keys;
+    this.#untilTick = tick + GATHERING.lastingTicks;
   }
 
   /** A host has run such a call, and calls of other nodes have used `met` of its keys too. */
   onHosted(keys: number, met: number, tick: number): void {
     if (!this.isOn(tick)) return;
-    const mostKeys = Math.min(GATHERING.mostKeys, keys * GATHERING.mostCalls);
-    this.#keysLeft = Math.min(mostKeys, this.#keysLeft - keys + met * GATHERING.keysForMeeting);
-    this.#meetings += met;
-    if (this.#meetings >= GATHERING.provingMeetings) this.#pauseTicks = GATHERING.pauseTicks.least;
+    this.#keysLeft = Math.min(GATHERING.keys, this.#keysLeft - keys + met * GATHERING.keysForMeeting);
     if (this.#keysLeft > 0) {
       this.#untilTick = tick + GATHERING.lastingTicks;
       return;
     }
     this.#untilTick = tick;
-    this.#pausedUntilTick = tick + this.#pauseTicks;
-    this.#pauseTicks = Math.min(GATHERING.pauseTicks.most, 2 * this.#pauseTicks);
+    this.#pausedUntilTick = tick + GATHERING.pauseTicks;
   }
 }

@@ -14,7 +14,7 @@ import {
   UNKNOWN_COMMIT,
 } from "../../values/joint-request.ts";
 import { BY_SHARES, packKeys, type Transaction, type Verdict } from "../../values/transaction-fields.ts";
-import { IN_ORDER_TICKS, SHARE_FOR_PLACING } from "../tuning.ts";
+import { IN_ORDER, SHARE_FOR_PLACING } from "../tuning.ts";
 import { type Branch, type CommitOutcome, DECLINED, WITHDRAWN } from "./commits.ts";
 import { graceOf, issueReceipt, type CommitRequest } from "./request.ts";
 import type { FinishedRecords } from "./finished-records.ts";
@@ -109,7 +109,7 @@ export class Shares {
     };
     const onPlaced = (): void => {
       const lost = failures.flatMap((failure) => (failure.status === "lost" ? failure.keys : []));
-      if (lost.length > 0) this.#inOrderUntilTick = clock.tick() + IN_ORDER_TICKS;
+      if (lost.length > 0) this.#inOrderUntilTick = clock.tick() + IN_ORDER.ticks;
       const endTick = clock.tick();
       if (shares.length > 0)
         commit.placing = { ticks: (endTick - beganTick) / (isInOrder ? shares.length : 1), endTick };
