@@ -11,7 +11,7 @@ import { before, type Counts, countsBy } from "./counts.ts";
 import type { Product } from "./product.ts";
 
 export interface Setting {
-  readonly nodes: 3 | 6;
+  readonly nodes: 3 | 6 | 9;
   readonly disk: Disk;
   /** Where the callers of the library are. Redis commands always come from clients. */
   readonly callers: "embedded" | "clients";
