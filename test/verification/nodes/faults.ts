@@ -95,9 +95,8 @@ export class Faults {
   }
 
   explainsAlarm(host: Host, text: string): boolean {
-    return (
-      this.#disks?.mayBeBroken(host) === true || (this.#wiped.has(host) && /lost state|may be an old copy/.test(text))
-    );
+    const isOfLoss = /lost state|may be an old copy|an operator accepted the loss/.test(text);
+    return this.#disks?.mayBeBroken(host) === true || (this.#wiped.has(host) && isOfLoss);
   }
 
   mayHaveLost(host: Host): boolean {

@@ -10,6 +10,7 @@ import { oneOf, shuffled } from "../../draw.ts";
 export const COPY_COUNTS = ["recognized copy", "recognized copy after a power failure of all", "two copies at once"];
 
 const LOOK_US = 10_000;
+const OPERATOR_LOOK_US = 5_000_000;
 
 const copies = new WeakSet<Host["disk"]>();
 
@@ -44,6 +45,7 @@ export class CopiedFiles {
   #copy(host: Host, done: () => void): void {
     const { cluster, random } = this.#arena;
     const peers = host.process?.opened?.node.groupStats().flatMap(({ stats }) => stats.peers) ?? [];
+    const copiesOfKey = host.process?.opened?.node.groupStats()[0]?.stats.peers.length ?? 0;
     const others = [...new Set(peers.map(({ nodeId }) => nodeId))].filter((id) => id !== host.id);
     const unaware = shuffled(random, others).slice(0, random.chance(0.8) ? 1 : 0);
     const heal = [cluster.network.cut([host.id], unaware), cluster.network.cut(unaware, [host.id])];
@@ -66,12 +68,26 @@ export class CopiedFiles {
         const mostUs = one === host || unaware.includes(one.id) ? 20_000 : oneOf(random, [20_000, 600_000, 600_000]);
         cluster.time.after(random.below(mostUs), () => cluster.start(one));
       }
+      if (second !== null && copiesOfKey > 3) this.#acceptLossIfAsked(second);
       this.#when(() => this.#isWhole(), done);
     };
     this.#when(
       () => hasMetAll(host, unaware),
       () => cluster.time.after(random.below(oneOf(random, [50_000, 500_000])), putBack),
     );
+  }
+
+  /**
+   * With five copies of a key, the other three are a majority. So the second node can give up its votes too, and that is a
+   * second loss (P31). The three have every acknowledged write, so the operator's decision must lose none.
+   * Keys that are written meanwhile can need it again.
+   */
+  #acceptLossIfAsked(host: Host): void {
+    this.#arena.cluster.time.after(OPERATOR_LOOK_US, () => {
+      if (this.#isWhole()) return;
+      host.process?.opened?.node.acceptLoss();
+      this.#acceptLossIfAsked(host);
+    });
   }
 
   #useCopy(host: Host, copy: Host["disk"]): void {
