@@ -143,7 +143,7 @@ const spreadMsets = on("MSET", "6-ssd", 6, { callers: 96, keys: 2, pool: POOL })
 const repeatedMsets = on("MSET", "6-hdd", 20, { keys: 4 });
 const wideMsets = on("MSET", "9-ssd", 20, { keys: 10, pool: POOL });
 const conflictingMsets = on("MSET", "9-ssd", 10, { callers: 18, keys: 10, pool: 2000 });
-const mixedPipelines = on("GET+SET+pipeline", "6-hdd", 10, { callers: 6, keys: 50, pool: POOL });
+const mixedPipelines = on("GET+SET+pipeline", "6-hdd", 10, { keys: 50, pool: POOL });
 const readingMultis = on("MULTI+reads", "6-hdd", 6, { callers: 6, keys: 100 });
 const getPipelines = on("GET+pipeline", "3-ssd", 10, { callers: 3, keys: 200 });
 const counters = on("batch+counter", "3-ssd", 16, { callers: 24, keys: 2 });
@@ -182,7 +182,7 @@ export const SHORTCUTS: readonly Shortcut[] = [
   readingMultis("checked reads", "loaded rate", tuned({ checkedKeys: Infinity })),
   mixedPipelines(
     "checked reads of pipelines",
-    "loaded rate",
+    "rate",
     changed(STAGING, "isChecked", () => false),
   ),
   repeatedMsets("resolutions wait", "rate", changed(RESOLUTION_WAIT_TICKS, "most", 0)),
