@@ -33,7 +33,7 @@ const KEYS = Array.from({ length: 12 }, (_, at) => `shop:${at}`);
 
 type Methods = readonly (readonly [prototype: object, name: string])[];
 
-/** Counts the calls of some methods within one run, and holds one of them back. */
+/** Counts the calls of some methods within one run, and holds them back from one on. A run does not wait for each of them. */
 class Stall {
   steps = 0;
   #moment = Infinity;
@@ -53,7 +53,7 @@ class Stall {
   }
 
   #step(call: () => unknown): unknown {
-    if (this.#inside.getStore() !== true || this.steps++ !== this.#moment) return call();
+    if (this.#inside.getStore() !== true || this.steps++ < this.#moment) return call();
     this.#reached.resolve();
     return this.#thaw.promise.then(call);
   }
@@ -67,6 +67,7 @@ class Stall {
     const ended = this.#inside.run(true, run).catch((error: unknown) => error);
     await Promise.race([this.#reached.promise, ended]);
     return () => {
+      this.#moment = Infinity;
       this.#thaw.resolve();
       return ended;
     };
