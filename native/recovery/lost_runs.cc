@@ -33,6 +33,8 @@ void Recovery::FollowReferenced() {
     // The run was overwritten by a later generation, or its extent is about to be reused.
     if (referenced.run.first_id < std::max(facts.generation, facts.dead_before)) continue;
     const bool newer = referenced.run.first_id > facts.newest().reference.first_id && referenced.run.block < facts.end;
+    // The run that names the extent dates its lost generation. Without it, an accepted loss would look new (D46).
+    if (facts.dead() && !extents[facts.named_by].dead()) extents[facts.named_by].evidence = true;
     if (facts.dead() || newer) LoseGeneration(geometry.first_data_block(extent), referenced.run.first_id, &facts);
     if (referenced.run.end() <= facts.end) continue;
     if (referenced.holder != kNoExtent) extents[referenced.holder].evidence = true;

@@ -203,8 +203,10 @@ void Recovery::Take(uint32_t volume, uint32_t extent, ExtentFinding finding) {
   for (const NextExtent& next : history.next_extents) {
     if (next.extent < volumes_[volume].geometry.extents()) NoteUsed(volume, next.extent + 1);
     if (next.extent >= facts_[volume].extents.size()) continue;
-    uint64_t* at = &facts_[volume].extents[next.extent].dead_before;
-    *at = std::max(*at, next.id);
+    ExtentFacts& named = facts_[volume].extents[next.extent];
+    if (next.id <= named.dead_before) continue;
+    named.dead_before = next.id;
+    named.named_by = extent;
   }
   NoteDurable(volume, history.newest.reference);
   if (facts.proven) {

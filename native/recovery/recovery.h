@@ -44,9 +44,10 @@ class Recovery {
 
  private:
   struct ExtentFacts : ExtentFinding {
-    bool generation_lost = false;  // the present generation is unreadable; the data found are older
-    bool evidence = false;         // the only evidence of a loss elsewhere, so it is kept like a damaged extent
-    uint64_t dead_before = 0;      // id of the newest run that names it as the next extent; older content is obsolete
+    bool generation_lost = false;   // the present generation is unreadable; the data found are older
+    bool evidence = false;          // the only evidence of a loss elsewhere, so it is kept like a damaged extent
+    uint64_t dead_before = 0;       // id of the newest run that names it as the next extent; older content is obsolete
+    uint32_t named_by = kNoExtent;  // the extent of that run
     std::vector<ReferencedRun> tail;  // references from elsewhere to runs after `end`
 
     bool dead() const { return dead_before > generation; }

@@ -36,6 +36,10 @@ describe.runIf(hasCompiler)("damage and outages (needs cc)", { tags: "slow" }, (
     });
   });
 
+  it("an accepted loss of a whole extent stays accepted when the keys before it are gone (D46)", async () => {
+    expect(await search(199, 1)).toEqual({ violation: null, outcomes: { refused: 1 } });
+  });
+
   it.each([
     ["admits-loss", /old value or none/],
     ["no-end-marks", /old value or none/],
