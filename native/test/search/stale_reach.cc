@@ -27,12 +27,15 @@ void RemoveReach(Fixture* fixture) {
 size_t DamageCopies(SimDisk* disk, SimDisk* whole, uint32_t stale, SimRandom* random) {
   size_t stale_copies = 0;
   size_t destroyed = 0;
+  // An end mark exposes a stale reach. So the hardest case destroys the first and the last copy, which have it.
+  const bool loses_end_marks = random->Chance(30);
   for (size_t copy = 0; copy < kSuperCopies; ++copy) {
     const uint64_t place = PlaceOfCopy(MakeGeometry(kSpreadBytes), copy);
-    if (random->Chance(70)) {
+    const bool has_end_mark = copy == 0 || copy == kSuperCopies - 1;
+    if (loses_end_marks ? !has_end_mark : random->Chance(70)) {
       SetReachOfCopy(disk, copy, stale);
       ++stale_copies;
-    } else if (random->Chance(60) && ++destroyed <= 2) {
+    } else if (loses_end_marks || (random->Chance(60) && ++destroyed <= 2)) {
       for (SimDisk* one : {disk, whole}) one->FlipBits(place + offsetof(Superblock, reach), 16);
       if (random->Chance(50)) disk->MakeUnreadable(place / kBlockBytes);
     }
