@@ -147,7 +147,6 @@ export function stepsOfUnits(scale, seed) {
       part,
       inputs,
       argv: npm(`${line} --scope`, part),
-      sharesMachine: true,
     }));
   /** @type {(name: string) => () => Promise<Part[]>} */
   const suite = (name) => async () =>
