@@ -29,6 +29,8 @@ interface CopyArena {
 
 export class CopiedFiles {
   readonly #arena: CopyArena;
+  /** The cluster has been whole since the copy was put back. */
+  #isOver = false;
 
   constructor(arena: CopyArena) {
     this.#arena = arena;
@@ -53,6 +55,10 @@ export class CopiedFiles {
     if (isStopped) cluster.kill(host);
     const copy = host.disk.copy();
     if (isStopped) cluster.start(host);
+    const end = (): void => {
+      this.#isOver = true;
+      done();
+    };
     const putBack = (): void => {
       const isTotal = random.chance(0.7);
       const stopped = isTotal ? cluster.hosts : [host];
@@ -69,7 +75,7 @@ export class CopiedFiles {
         cluster.time.after(random.below(mostUs), () => cluster.start(one));
       }
       if (second !== null && copiesOfKey > 3) this.#acceptLossIfAsked(second);
-      this.#when(() => this.#isWhole(), done);
+      this.#when(() => this.#isWhole(), end);
     };
     this.#when(
       () => hasMetAll(host, unaware),
@@ -84,7 +90,7 @@ export class CopiedFiles {
    */
   #acceptLossIfAsked(host: Host): void {
     this.#arena.cluster.time.after(OPERATOR_LOOK_US, () => {
-      if (this.#isWhole()) return;
+      if (this.#isOver) return;
       host.process?.opened?.node.acceptLoss();
       this.#acceptLossIfAsked(host);
     });
