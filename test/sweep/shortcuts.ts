@@ -18,6 +18,7 @@ import {
   SHARED_ROUND,
 } from "../../src/executor/tuning.ts";
 import { Waves } from "../../src/executor/waves.ts";
+import { ClusterTurns } from "../../src/services/keys/cluster-turns.ts";
 import type { NodeTuning } from "../../src/sim/nodes.ts";
 import { around, replaced } from "../verification/swarm/mutants/replaced.ts";
 import type { Setting } from "./counted-cluster.ts";
@@ -149,6 +150,7 @@ const getPipelines = on("GET+pipeline", "3-ssd", 10, { callers: 3, keys: 200 });
 const counters = on("batch+counter", "3-ssd", 16, { callers: 24, keys: 2 });
 const counterBursts = on("batch+counter", "6-hdd", 3, { callers: 6, pool: 4 });
 const hashIncrements = on("hash.increment", "3-ssd", 30, { callers: 6, pool: 4 });
+const rivalTransactions = on("transaction", "6-hdd", 6, { callers: 12, keys: 2, pool: 4 });
 const queues = on("EVAL+queue", "6-ssd", 20, { callers: 6 });
 const chains = on("EVAL+chain", "6-ssd", 10, { callers: 3, keys: 8 });
 const walks = on("EVAL+walk", "3-hdd", 1, { callers: 2, keys: 4096, isCold: true });
@@ -193,6 +195,11 @@ export const SHORTCUTS: readonly Shortcut[] = [
   ),
   counterBursts("early claims", "rate", NO_EARLY_CLAIMS),
   hashIncrements("early claims", "rate", NO_EARLY_CLAIMS),
+  rivalTransactions(
+    "turns across the cluster",
+    "rate",
+    changed(ClusterTurns.prototype, "take", () => ({ ready: Promise.resolve(), end: doesNothing })),
+  ),
   queues(
     "forwarding to another group",
     "rate",
