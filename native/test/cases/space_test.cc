@@ -34,8 +34,7 @@ struct DrawnRecord {
 // A store with records of up to three shapes, which take about equal parts of it.
 class DrawnStore {
  public:
-  explicit DrawnStore(uint64_t seed, bool allows_echoes = true)
-      : random_(seed), is_replica_(seed % 2 == 1), has_echoes_(is_replica_ && allows_echoes) {
+  explicit DrawnStore(uint64_t seed) : random_(seed), is_replica_(seed % 2 == 1) {
     for (uint64_t count = 1 + random_.Below(3); count > 0; --count) {
       const size_t prefix_bytes = random_.Chance(30) ? DrawLength(8) : 0;
       shapes_.push_back({prefix_bytes, 8 + DrawLength(9), random_.Chance(60) ? DrawLength(9) : 256 * DrawLength(8)});
@@ -111,7 +110,7 @@ class DrawnStore {
 
   void Open(Fixture* store) const {
     if (is_replica_) store->options.digest_offset = 0;
-    store->options.echoes = has_echoes_;
+    store->options.echoes = is_replica_;
     PLOGDB_ASSERT(store->Open().ok(), "a new store opens");
   }
 
@@ -166,7 +165,6 @@ class DrawnStore {
 
   SimRandom random_;
   const bool is_replica_;
-  const bool has_echoes_;
   std::vector<DrawnShape> shapes_;
   std::map<std::string, DrawnRecord> records_;
   uint64_t writes_ = 0;
@@ -177,11 +175,9 @@ uint64_t DrawnStores() { return 2 + settings().workloads / 10; }
 SLOW_CASE("space: live and dead bytes are within a tenth of the real ones, also after an opening (D10)") {
   const ExtentSize extents(kDrawnExtentBytes);
   for (uint64_t number = 0; number < DrawnStores(); ++number) {
-    // A store that lacks space leaves echoes out (D27). Its records then really take less than in the empty store.
-    const uint64_t seed = settings().seed * 1'001 + number;
-    const bool is_roomy = seed % 4 == 1;
-    DrawnStore store(seed, is_roomy);
-    store.Fill(is_roomy ? 35 : 60);
+    DrawnStore store(settings().seed * 1'001 + number);
+    // A replica that lacks space leaves echoes out (D27). Its records then really take less than in the empty store.
+    store.Fill(store.fixture.options.echoes ? 35 : 60);
     store.CheckFigures("filled");
     for (int round = 0; round < 2; ++round) store.Age(40, OpKind::kPut);
     store.CheckFigures("aged");
