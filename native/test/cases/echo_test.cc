@@ -45,7 +45,7 @@ CASE("echoes: scattered damage is reported key by key (D27)") {
     std::printf("     %s: %" PRIu64 " stores, %" PRIu64 " corrupt keys, %" PRIu64 " stores with unknown keys\n",
                 names[i], counts[i].stores, counts[i].corrupt_keys, counts[i].unknown);
   }
-  CHECK(counts[0].corrupt_keys > counts[0].stores && counts[0].unknown <= 2 + counts[0].stores / 50);
+  CHECK(counts[0].corrupt_keys > counts[0].stores && counts[0].unknown <= 1 + counts[0].stores / 50);
   CHECK(counts[1].corrupt_keys > counts[1].stores && counts[1].unknown <= 2 + counts[1].stores / 10);
 }
 

@@ -176,8 +176,7 @@ SLOW_CASE("space: live and dead bytes are within a tenth of the real ones, also 
   const ExtentSize extents(kDrawnExtentBytes);
   for (uint64_t number = 0; number < DrawnStores(); ++number) {
     DrawnStore store(settings().seed * 1'001 + number);
-    // A replica that lacks space leaves echoes out (D27). Its records then really take less than in the empty store.
-    store.Fill(store.fixture.options.echoes ? 35 : 60);
+    store.Fill(60);
     store.CheckFigures("filled");
     for (int round = 0; round < 2; ++round) store.Age(40, OpKind::kPut);
     store.CheckFigures("aged");
