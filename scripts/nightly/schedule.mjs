@@ -55,8 +55,6 @@ const HANGS_SECONDS = { unit: 1800, search: 600 };
 const FIRST_BATCH_SECONDS = 300;
 /** Seeds differ in cost, so a small batch says little about a much larger one. */
 const MOST_GROWTH = 10;
-/** Units that share the machine run in groups of so many for each core. A core idles only at the end of a group. */
-const UNITS_PER_CORE = 4;
 /** Searches and tests go on after a finding. It counts even if the run ends before they do. */
 const FINDING = /^\s*(again:|replay:|FAIL |× )/m;
 const NOT_JUDGED = "the machine was too busy to judge pauses and rates";
@@ -126,8 +124,9 @@ export class Schedule {
   async #runUnits(units, reserved) {
     let waiting = this.#byWaiting(units).filter(({ name }) => !this.#outcomes.has(name));
     while (waiting.length > 0) {
+      // All units that share the machine have one queue, so that a slow one holds up only its own core.
       const group = waiting[0]?.sharesMachine
-        ? waiting.filter(({ sharesMachine }) => sharesMachine).slice(0, UNITS_PER_CORE * this.#host.cores)
+        ? waiting.filter(({ sharesMachine }) => sharesMachine)
         : waiting.slice(0, 1);
       waiting = waiting.filter((unit) => !group.includes(unit));
       const queue = group.values();
