@@ -38,6 +38,8 @@ const newSeed = () => randomInt(1e6, 1e9);
 
 Object.assign(process.env, { NO_COLOR: "1", PLOGDB_LONG: "1" });
 delete process.env["FORCE_COLOR"];
+// Without this cache, most mutants take longer to load than to catch.
+process.env["NODE_COMPILE_CACHE"] ??= join(root, "build/compile-cache");
 const built = await run("build", [process.execPath, "scripts/build.mjs", "--if-changed"], { show: false });
 if (!built.ok) {
   console.error(built.output);
