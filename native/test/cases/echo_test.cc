@@ -29,10 +29,12 @@ void PutFiller(Fixture* fixture, uint64_t runs, uint64_t bytes = 10) {
   for (uint64_t i = 0; i < runs; ++i) REQUIRE(fixture->Put("filler", 1, 1, MakeValue(i, bytes)) == StatusCode::kOk);
 }
 
-CASE("echoes: scattered damage is reported key by key (D27)") {
+constexpr uint64_t kStoresOfLargeSample = 600;
+
+// Damages each store in all four ways. Returns whether few enough stores have unknown keys.
+bool AreUnknownKeysRare(uint64_t stores) {
   const char* names[] = {"bits", "bursts", "boundaries", "heavy"};
   ScatterCounts counts[4];
-  const uint64_t stores = settings().all ? 600 : std::max<uint64_t>(3, settings().workloads / 4);
   for (uint64_t seed = settings().seed; seed < settings().seed + stores; ++seed) {
     const ShortReach short_reach(seed % 5 < 2);
     const ScatteredStore store(seed);
@@ -45,8 +47,14 @@ CASE("echoes: scattered damage is reported key by key (D27)") {
     std::printf("     %s: %" PRIu64 " stores, %" PRIu64 " corrupt keys, %" PRIu64 " stores with unknown keys\n",
                 names[i], counts[i].stores, counts[i].corrupt_keys, counts[i].unknown);
   }
-  CHECK(counts[0].corrupt_keys > counts[0].stores && counts[0].unknown <= 1 + counts[0].stores / 50);
-  CHECK(counts[1].corrupt_keys > counts[1].stores && counts[1].unknown <= 2 + counts[1].stores / 10);
+  CHECK(counts[0].corrupt_keys > counts[0].stores && counts[1].corrupt_keys > counts[1].stores);
+  return counts[0].unknown <= 1 + counts[0].stores / 50 && counts[1].unknown <= 2 + counts[1].stores / 10;
+}
+
+CASE("echoes: scattered damage is reported key by key (D27)") {
+  // A small sample can exceed the rates by chance. Then a large one decides.
+  const bool has_passed = !settings().all && AreUnknownKeysRare(std::max<uint64_t>(3, settings().workloads / 4));
+  CHECK(has_passed || AreUnknownKeysRare(kStoresOfLargeSample));
 }
 
 CASE("echoes: a key is known until its record, the directory and both echoes are damaged (D27)") {

@@ -4,11 +4,14 @@
 #include <cinttypes>
 #include <cmath>
 #include <cstdio>
+#include <cstring>
 #include <map>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "format/echo.h"
+#include "format/format.h"
 #include "format/record.h"
 #include "test/fixture.h"
 #include "test/harness.h"
@@ -30,6 +33,35 @@ struct DrawnRecord {
   uint64_t write = 0;
   size_t value_bytes = 0;
 };
+
+struct EchoesOnDisk {
+  double bytes = 0;
+  double per_record = 0;  // 2 if none is left out
+};
+
+// Reads all blocks, whatever the store has counted.
+EchoesOnDisk MeasureEchoes(Fixture* store) {
+  uint64_t records = 0;
+  uint64_t listed = 0;
+  uint64_t bytes = 0;
+  for (uint32_t number = 0; number < store->disk()->bytes() / kBlockBytes; ++number) {
+    const std::vector<uint8_t> block = store->disk()->ReadSectors(uint64_t{number} * kBlockBytes);
+    const auto header = ReadBlockHeader(block, {store->report.storage_id}, number);
+    if (!header) continue;
+    if (header->index == 0) {
+      RunHead head{};
+      std::memcpy(&head, &block[sizeof(BlockHeader)], sizeof(head));
+      records += head.record_count;
+    }
+    auto padding = std::span(block).subspan(sizeof(BlockHeader) + header->payload_bytes);
+    for (size_t left = padding.size(); const auto echo = TakeEcho(&padding); left = padding.size()) {
+      bytes += left - padding.size();
+      if (echo->kind == EchoKind::kKeys) listed += echo->count;
+    }
+  }
+  return {static_cast<double>(bytes),
+          static_cast<double>(listed) / static_cast<double>(std::max<uint64_t>(records, 1))};
+}
 
 // A store with records of up to three shapes, which take about equal parts of it.
 class DrawnStore {
@@ -80,8 +112,10 @@ class DrawnStore {
     WriteAllInto(&dense);
     const StoreStats packed = dense.Stats();
     const StoreStats stats = fixture.Stats();
-    const auto live = static_cast<double>(packed.bytes_written + packed.summary_bytes) * kPayloadBytes / kBlockBytes;
-    const double dead = static_cast<double>(stats.bytes_used) - static_cast<double>(packed.bytes_used);
+    const double left_out = EchoBytesLeftOut(&dense);
+    const auto written = static_cast<double>(packed.bytes_written + packed.summary_bytes);
+    const double live = written * kPayloadBytes / kBlockBytes - left_out;
+    const double dead = static_cast<double>(stats.bytes_used) - static_cast<double>(packed.bytes_used) + left_out;
     const double live_error = std::abs(static_cast<double>(stats.live_bytes) - live);
     // Any part of each store's open extent can be free. And the gaps of copies are known only as well as merge needs.
     const double unknown = kDrawnExtentBytes + live / kCopiesPerDeadByte;
@@ -112,6 +146,13 @@ class DrawnStore {
     if (is_replica_) store->options.digest_offset = 0;
     store->options.echoes = is_replica_;
     PLOGDB_ASSERT(store->Open().ok(), "a new store opens");
+  }
+
+  // A replica that lacks space leaves echoes out (D27). Its records then really take less than in `dense`.
+  double EchoBytesLeftOut(Fixture* dense) {
+    const EchoesOnDisk all = MeasureEchoes(dense);
+    if (all.per_record == 0) return 0;
+    return all.bytes * std::max(0.0, 1 - MeasureEchoes(&fixture).per_record / all.per_record);
   }
 
   PutSpec Spec(OpKind kind, const std::string& key, size_t value_bytes) const {
