@@ -21,7 +21,7 @@ import { ChangingKeys } from "../../../../src/replica/loop/changing-keys.ts";
 import { RecordWriter } from "../../../../src/replica/loop/record-writer.ts";
 import { all, around } from "../../swarm/mutants/replaced.ts";
 import { writesWhileFrozen } from "../../swarm/mutants/unasserted.ts";
-import type { NodesMutant } from "../profile.ts";
+import type { NodesMutant, NodesPlan } from "../profile.ts";
 import { oldCopyBesideWholeOne, reportsLostVotes, TWO_COPIES } from "./two-copies.ts";
 import * as scenes from "./scenarios.ts";
 import { A, B, C, reads, writes } from "./scene.ts";
@@ -269,10 +269,23 @@ const ROWS: readonly (readonly [name: string, rule: string, scenario: () => stri
   ["lone-keys-not-held", "J9", scenes.loneWrite, stopsNothing],
 ];
 
+/** Few seeds draw both kills and collections on three nodes. Even with this plan, it takes some tens of seeds. */
+const KILLS_AMID_COLLECTIONS: Partial<NodesPlan> = {
+  nodes: 3,
+  changes: [],
+  faults: ["kill"],
+  isHealthy: false,
+  thinkMs: 30,
+  faultyMs: 5000,
+  faultEveryMs: 400,
+  putsCopyBack: false,
+  tuning: scenes.EAGER_COLLECTIONS,
+};
+
 export const JOINT_MUTANTS: readonly NodesMutant[] = [
   ...ROWS.map(([name, rule, scenario, apply]) => ({ name: `joint-${name}`, rule, scenario, apply })),
   // Aimed crashes have to find this one without a scene.
-  { name: "joint-undoes-deletion", rule: "F19", apply: writesWhileFrozen },
+  { name: "joint-undoes-deletion", rule: "F19", plan: KILLS_AMID_COLLECTIONS, apply: writesWhileFrozen },
   // So do the copies of copied-files.ts.
   { name: "joint-copy-testifies-at-random", rule: "P30", apply: around(JointRecovery, "mayDeny", () => true) },
   { name: "joint-lost-votes-reported-at-random", rule: "P29", plan: TWO_COPIES, apply: reportsLostVotes },

@@ -14,7 +14,7 @@ import { A, AMPLE_MS, type Answer, B, C, D, inScene, type JointScene, overwrites
 const SETTLED_MS = 700;
 /** While these are stopped, no holder but the coordinator finds a verdict. */
 const UNINFORMED = "verdict|inquiry";
-const EAGER_COLLECTIONS: NodeTuning = { collection: { collects: true, passSeconds: 0.5, retryMs: 20 } };
+export const EAGER_COLLECTIONS: NodeTuning = { collection: { collects: true, passSeconds: 0.5, retryMs: 20 } };
 
 function scenario(
   expected: string,
