@@ -10,13 +10,15 @@ import type { Database } from "../../../src/executor/logs/delivery.ts";
 import { Follower } from "../../../src/executor/logs/follower.ts";
 import { LogCalls, ok, type Submit } from "../../../src/executor/logs/log-calls.ts";
 import type { Keyspace } from "../../../src/values/keyspace.ts";
-import type { Append } from "../../../src/values/structures/log.ts";
+import { type Append, REQUEST_MEMORY_MS } from "../../../src/values/structures/log.ts";
 import { oneOf } from "../draw.ts";
 import { LOG_MUTANTS } from "./log-mutants.ts";
 import type { Client, Profile, Workload, World } from "./profile.ts";
 
 export const LOG_KEYS = ["a", "b", "c"].map((name) => userKey(`log:${name}`));
 const PART_BYTES = 96;
+/** A request id lasts about this long in a run, however long the product keeps it. */
+const REQUEST_MEMORY_US = 300_000;
 
 /** A database: the applied entries of each log. */
 type Applied = Map<Key, string[]>;
@@ -33,6 +35,10 @@ function entriesOf(applied: Applied, key: Key): string[] {
   const entries = applied.get(key) ?? [];
   applied.set(key, entries);
   return entries;
+}
+
+function hurriedMs(nowUs: number): number {
+  return 2 * Math.floor(nowUs) + REQUEST_MEMORY_MS * Math.floor(nowUs / REQUEST_MEMORY_US);
 }
 
 class LogWorkload implements Workload {
@@ -201,7 +207,7 @@ class LogWorkload implements Workload {
     const skewMs = this.#world.random.below(60_000);
     const hurried = (real: Keyspace): Keyspace =>
       ({
-        nowMs: 2 * Math.floor(this.#world.nowUs()) + skewMs,
+        nowMs: hurriedMs(this.#world.nowUs()) + skewMs,
         maxValueBytes: real.maxValueBytes,
         tree: real.tree.bind(real),
         random: real.random.bind(real),
