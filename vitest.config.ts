@@ -7,9 +7,10 @@ import { patternWithout, readCostlyTests } from "./scripts/costly-tests.mjs";
 import { isDistCurrent } from "./scripts/dist.mjs";
 import { LongFilesFirst } from "./scripts/long-files-first.mjs";
 
-const HANGS_MS = 300_000;
 if (/--tags-?filter[= ]long\b/i.test(process.argv.join(" "))) process.env["PLOGDB_LONG"] = "1";
 const isLong = process.env["PLOGDB_LONG"] === "1";
+/** A long form has ten times the rounds, and shares the machine with others. */
+const HANGS_MS = isLong ? 1_200_000 : 300_000;
 
 /**
  * In `vitest run`, Node loads src/ itself. Vitest would turn every use of an import into the call of a getter, which slows
