@@ -1,9 +1,8 @@
 // Goal: the adapters for Level and Keyv behave as the users of these interfaces expect. Method: the test suite of
 // abstract-level, and the real packages on real stores.
 import { readdirSync, writeFileSync } from "node:fs";
-import { execFile } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import { Keyv } from "keyv";
 import { expect, it, onTestFinished } from "vitest";
 import { keyvAdapter } from "../../src/api/keyv.ts";
@@ -11,10 +10,22 @@ import { PlogLevel } from "../../src/api/level.ts";
 import { openStore } from "../../src/api/storage.ts";
 import { temporaryDirectory } from "../support/temporary-directory.ts";
 
-it("passes the test suite of abstract-level", { tags: "long" }, async () => {
+/** The suite passes options of its own to hooks and events. PlogLevel refuses them: a misspelt bound would clear all keys. */
+const REFUSED_OPTIONS = [
+  "PlogLevel has no option `passive`",
+  "clear has no option `custom`",
+  "PlogLevel has no option `userland`",
+  "clear has no option `custom`",
+];
+
+it("passes the test suite of abstract-level, except for unknown options", { tags: "long" }, () => {
   const suite = fileURLToPath(new URL("level-suite.mjs", import.meta.url));
-  const { stdout } = await promisify(execFile)(process.execPath, [suite, temporaryDirectory()], { maxBuffer: 2 ** 26 });
-  expect(stdout.match(/^not ok.*/gm)).toBeNull();
+  const { stdout } = spawnSync(process.execPath, [suite, temporaryDirectory()], {
+    encoding: "utf8",
+    maxBuffer: 2 ** 26,
+  });
+  const failures = [...stdout.matchAll(/^not ok \d+ (?:TypeError: )?([^;\n]*)/gm)].map(([, cause]) => cause);
+  expect(failures).toEqual(REFUSED_OPTIONS);
   expect(Number(/^# pass +(\d+)/m.exec(stdout)?.[1])).toBeGreaterThan(4000);
   for (const feature of [/^# snapshot\(\) on open db/m, /^# .*seek/m, /^# .*clear/m]) expect(stdout).toMatch(feature);
 });
