@@ -1,32 +1,43 @@
 // Clients of the library: their rate beside the package etcd3, what six nodes and a message cost, idle clients, and the death of a node.
-import { fork, spawn } from "node:child_process";
+import { fork } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
-import { createRequire } from "node:module";
+import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Command } from "commander";
+import { namesFrom, positiveNumber, wholeNumber } from "../../scripts/options.mjs";
 import { connect, openNode } from "../../src/index.ts";
 import { freePorts } from "../../test/support/processes.mjs";
 import { endWithUs } from "../../test/support/reaper.mjs";
+import { withHome } from "../lib/home.mjs";
 import { helpOf } from "../lib/options.mjs";
+import { callFor, fill, inTurns, LOADS, VALUE } from "./client-loads.mjs";
+import { measureRates } from "./client-rate.mjs";
 import { SENDERS, sendFor, WAYS } from "./messages.mjs";
 
-const FILL_CALLERS = 256;
-const KEYS = 10_000;
-const VALUE = "x".repeat(120);
-const READS_PER_WRITE = 3.3;
+const POINT_NAMES = ["rate", "groups", "message", "idle", "kill"];
+const LOAD_NAMES = Object.keys(LOADS);
 const IDLE_CLIENTS = 1000;
 const SECRET = "the secret of a benchmark";
 
+const countsFrom = (text) => text.split(",").map(wholeNumber());
+
 const options = new Command("bench:client")
   .description("Measures clients of the library. Systems take turns, and each figure is the median of its runs.")
-  .option("--points <list>", "some of rate, groups, message, idle, kill", "rate,groups,message,idle,kill")
+  .option("--points <list>", "what is measured", namesFrom(POINT_NAMES), POINT_NAMES)
+  .option("--loads <list>", "of the point rate", namesFrom(LOAD_NAMES), LOAD_NAMES)
   .option("--etcd3 <directory>", "a project that has installed the package etcd3; with it, `etcd` must be in PATH")
-  .option("--callers <number>", "that each wait for their result", Number, 64)
-  .option("--seconds <number>", "of one run", Number, 3)
-  .option("--runs <number>", "of each system", Number, 3)
+  .option(
+    "--callers <list>",
+    "that each wait for their result; only rate uses more than the last",
+    countsFrom,
+    [1, 8, 64],
+  )
+  .option("--keys <number>", "with values of 120 bytes", wholeNumber(2), 10_000)
+  .option("--seconds <number>", "of one run", positiveNumber, 3)
+  .option("--warm-up <number>", "seconds before the runs of a load", positiveNumber, 6)
+  .option("--runs <number>", "of each system", wholeNumber(), 3)
   .option("--dir <directory>", "for the data", tmpdir())
   .option("--json", "print JSON lines")
   .option("--as-node <options>", "run one node of the benchmark")
@@ -34,7 +45,7 @@ const options = new Command("bench:client")
   .parse()
   .opts();
 
-const median = (numbers) => numbers.toSorted((a, b) => a - b)[numbers.length >> 1];
+const callers = options.callers.at(-1);
 const report = (row) => console.log(options.json ? JSON.stringify(row) : Object.entries(row).flat().join(" "));
 
 async function startNodes(directory, count, more = {}) {
@@ -67,78 +78,17 @@ async function startNodes(directory, count, more = {}) {
   };
 }
 
-async function startEtcd(directory) {
-  const { Etcd3 } = createRequire(join(resolve(options.etcd3), "index.js"))("etcd3");
-  const urls = (await freePorts(6)).map((port) => `http://127.0.0.1:${port}`);
-  const all = [0, 1, 2].map((at) => `e${at}=${urls[at + 3]}`).join();
-  const children = [0, 1, 2].map((at) => {
-    const words = [
-      `--name=e${at}`,
-      `--data-dir=${join(directory, `e${at}`)}`,
-      `--initial-cluster=${all}`,
-      "--log-level=fatal",
-    ];
-    for (const flag of ["listen-client-urls", "advertise-client-urls"]) words.push(`--${flag}=${urls[at]}`);
-    for (const flag of ["listen-peer-urls", "initial-advertise-peer-urls"]) words.push(`--${flag}=${urls[at + 3]}`);
-    const child = spawn("etcd", words, { stdio: "ignore" });
-    endWithUs(child);
-    return child;
-  });
-  const isUp = (url) =>
-    fetch(`${url}/health`).then(
-      ({ ok }) => ok,
-      () => false,
-    );
-  while ((await Promise.all(urls.slice(0, 3).map(isUp))).includes(false)) await sleep(200);
-  const client = new Etcd3({ hosts: urls.slice(0, 3) });
-  const db = { get: (key) => client.get(key).buffer(), set: (key, value) => client.put(key).value(value).exec() };
-  return { db, stop: () => (client.close(), children.map((child) => child.kill("SIGKILL"))) };
+/** One client for several clusters. Each key belongs to one of them. */
+function sharded(dbs) {
+  const dbOf = (key) => dbs[Number(key.split("/")[1]) % dbs.length];
+  return { get: (key) => dbOf(key).get(key), set: (key, value) => dbOf(key).set(key, value) };
 }
 
-/** Returns the number of calls. Each key belongs to one of `dbs`. */
-async function load(dbs, seconds) {
-  let calls = 0;
-  const endMs = performance.now() + 1000 * seconds;
-  const caller = async () => {
-    for (; performance.now() < endMs; calls++) {
-      const number = Math.floor(Math.random() * KEYS);
-      const [db, key] = [dbs[number % dbs.length], `key/${number}`];
-      await (Math.random() * (READS_PER_WRITE + 1) < 1 ? db.set(key, VALUE) : db.get(key));
-    }
-  };
-  await Promise.all(Array.from({ length: options.callers }, caller));
-  return calls;
-}
-
-async function fill(dbs) {
-  let next = 0;
-  const caller = async () => {
-    for (let number = next++; number < KEYS; number = next++)
-      await dbs[number % dbs.length].set(`key/${number}`, VALUE);
-  };
-  await Promise.all(Array.from({ length: FILL_CALLERS }, caller));
-  await load(dbs, options.seconds);
-}
-
-/** The median of each measurement, which take turns. */
-async function inTurns(measurements) {
-  const results = measurements.map(() => []);
-  for (let run = 0; run < options.runs; run++)
-    for (const [at, measure] of measurements.entries()) results[at].push(await measure());
-  return results.map(median);
-}
+const mixFor = (db, seconds) => callFor(() => LOADS.mix(db, options.keys), callers, seconds);
 
 const POINTS = {
   async rate(directory) {
-    const [nodes, etcd] = [await startNodes(directory, 3), options.etcd3 && (await startEtcd(directory))];
-    const dbs = [await nodes.open(), ...(etcd ? [etcd.db] : [])];
-    for (const db of dbs) await fill([db]);
-    const [plogdb, etcd3] = await inTurns(
-      dbs.map((db) => async () => Math.round((await load([db], options.seconds)) / options.seconds)),
-    );
-    report({ point: "rate", plogdb, ...(etcd && { etcd3, ratio: +(plogdb / etcd3).toFixed(2) }) });
-    await dbs[0].close();
-    for (const one of [nodes, etcd]) one?.stop();
+    for await (const row of measureRates(directory, options)) report({ point: "rate", ...row });
   },
 
   async groups(directory) {
@@ -147,14 +97,20 @@ const POINTS = {
       [await startNodes(directory, 3), await startNodes(directory, 3)],
     ];
     const clients = await Promise.all(systems.map((clusters) => Promise.all(clusters.map(({ open }) => open()))));
-    for (const dbs of clients) await fill(dbs);
+    const sides = clients.map(sharded);
+    for (const db of sides) {
+      await fill(db, options.keys);
+      await mixFor(db, options.warmUp);
+    }
     const cpuUsOf = async (clusters) =>
       (await Promise.all(clusters.map(({ usage }) => usage()))).flat().reduce((sum, { cpuUs }) => sum + cpuUs, 0);
     const [six, twoThrees] = await inTurns(
       systems.map((clusters, at) => async () => {
-        const [beforeUs, calls] = [await cpuUsOf(clusters), await load(clients[at], options.seconds)];
+        const beforeUs = await cpuUsOf(clusters);
+        const { calls } = await mixFor(sides[at], options.seconds);
         return ((await cpuUsOf(clusters)) - beforeUs) / calls;
       }),
+      options.runs,
     );
     report({
       point: "groups",
@@ -178,7 +134,7 @@ const POINTS = {
         return ((await cpuUs()) - beforeUs) / messages;
       });
       for (const warmUp of measurements) await warmUp();
-      const [batchUs, transactionUs] = (await inTurns(measurements)).map(Math.round);
+      const [batchUs, transactionUs] = (await inTurns(measurements, options.runs)).map(Math.round);
       const ratio = +(batchUs / transactionUs).toFixed(3);
       report({ point: "message", nodes: count, senders: SENDERS, batchUs, transactionUs, ratio });
       await db.close();
@@ -201,31 +157,29 @@ const POINTS = {
 
   /** The time from the kill until a new call of each caller has succeeded. Half of them are writes. */
   async kill(directory) {
-    const [ms] = await inTurns([
-      async () => {
-        const nodes = await startNodes(directory, 3);
-        const db = await nodes.open();
-        await load([db], 1);
-        const sinceMs = performance.now();
-        nodes.children[0].kill("SIGKILL");
-        await once(nodes.children[0], "exit");
-        const call = (at) => (at % 2 === 0 ? db.set(`key/${at}`, VALUE) : db.get(`key/${at}`)).catch(() => call(at));
-        await Promise.all(Array.from({ length: options.callers }, (_, at) => call(at)));
-        const tookMs = performance.now() - sinceMs;
-        await db.close();
-        nodes.stop();
-        return tookMs;
-      },
-    ]);
+    const measure = async () => {
+      const nodes = await startNodes(directory, 3);
+      const db = await nodes.open();
+      await mixFor(db, 1);
+      const sinceMs = performance.now();
+      nodes.children[0].kill("SIGKILL");
+      await once(nodes.children[0], "exit");
+      const call = (at) => (at % 2 === 0 ? db.set(`key/${at}`, VALUE) : db.get(`key/${at}`)).catch(() => call(at));
+      await Promise.all(Array.from({ length: callers }, (_, at) => call(at)));
+      const tookMs = performance.now() - sinceMs;
+      await db.close();
+      nodes.stop();
+      return tookMs;
+    };
+    const [ms] = await inTurns([measure], options.runs);
     report({ point: "kill", ms: Math.round(ms) });
   },
 };
 
 if (options.asNode === undefined) {
-  const directory = mkdtempSync(join(options.dir, "plogdb-bench-"));
-  process.on("exit", () => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }));
-  process.on("SIGINT", () => process.exit(130));
-  for (const point of options.points.split(",")) await POINTS[point](directory);
+  await withHome(options.dir, async (directory) => {
+    for (const point of options.points) await POINTS[point](directory);
+  });
 } else {
   await (await openNode(JSON.parse(options.asNode))).settled;
   process.on("message", () => {

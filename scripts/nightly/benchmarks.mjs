@@ -6,7 +6,7 @@ const COMPARISON = "--peer= --clients 4 --seconds 1 --warm-up 0.5 --size 128MiB 
 /** @type {Readonly<Record<string, string>>} */
 export const TINY = {
   applications: COMPARISON,
-  client: "--points groups,kill --seconds 0.5 --runs 1 --dir $TMPDIR",
+  client: "--points rate,groups,kill --callers 1,8 --keys 500 --seconds 0.5 --warm-up 0.5 --runs 1 --dir $TMPDIR",
   cluster: "--clients 4 --seconds 0.5 --keys 500 --size 64MiB",
   copies: "--keys 2000 --runs 1",
   curve: "--keys 1000 --seconds 1 --stall-seconds 1 --load 0.2 --unlimited",
