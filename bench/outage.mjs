@@ -1,7 +1,8 @@
 // What clients notice when a node is killed (outage/kill.mjs), when the node of an application fails
 // (outage/applications.mjs), or when a site is cut off and returns (outage/site.mjs).
 //
-// npm run bench -- outage [--seconds 10] [--runs 5] [--clients 32] [--against DIR] [--no-etcd] [--json]
+// npm run bench -- outage [--seconds 10] [--before 5] [--after 15] [--runs 5] [--clients 32] [--against DIR]
+//                         [--no-etcd] [--json]
 // npm run bench -- outage --applications [--seconds 10] [--runs 5] [--each 50] [--faults kill hang cut restart] [--json]
 // npm run bench -- outage --site [--seconds 10] [--before 20] [--after 60] [--keys 200000] [--changed 0.75]
 //                         [--share 0.5 | --rate N] [--zone c] [--chart FILE] [--against DIR] [--no-etcd] [--json]
@@ -24,6 +25,8 @@ const ofKill = (flags, about, usual) =>
 
 const options = npmScript("bench:outage", "What clients notice when a node is killed, or a site is cut off.")
   .option("--seconds <number>", "length of the outage", positiveNumber, 10)
+  .option("--before <seconds>", "measured time before the outage (default: 5, with --site 20)", wholeNumber())
+  .option("--after <seconds>", "measured time after the return (default: 15, with --site 60)", wholeNumber())
   .option("--dir <path>", "where the nodes keep their data", tmpdir())
   .option("--against <path>", "also measure this built checkout", "")
   .option("--no-etcd", "leave etcd out")
@@ -39,8 +42,6 @@ const options = npmScript("bench:outage", "What clients notice when a node is ki
   .addOption(ofKill("--each <number>", "requests per second of each application", 50).implies({ applications: true }))
   .option("--site", "cut one of three sites off; needs root. The options below imply it")
   .addOption(ofSite("--zone <name>", "the site of plogdb that is cut off").choices(ZONES).default("c"))
-  .addOption(siteNumber("--before <seconds>", "measured time before the outage", wholeNumber(), 20))
-  .addOption(siteNumber("--after <seconds>", "measured time after the return", wholeNumber(), 60))
   .addOption(siteNumber("--keys <number>", "keys of 120 bytes", wholeNumber(), 200_000))
   .addOption(siteNumber("--changed <share>", "keys that are rewritten at once during the outage", shareOfOne, 0.75))
   .addOption(siteNumber("--share <number>", "load, as a share of the system's highest rate", positiveNumber, 0.5))
@@ -55,5 +56,7 @@ else {
   const etcd = options.etcd ? etcdVersion() : null;
   if (options.etcd && etcd === null)
     console.error("bench:outage: etcd is not installed (Debian: apt-get install etcd-server)");
-  await (options.site ? measureSiteOutage : measureKills)(options, etcd);
+  if (options.site) await measureSiteOutage({ before: 20, after: 60, ...options }, etcd);
+  // 15 s cover the start of the node, and the comparison that the others begin 5 s later.
+  else await measureKills({ before: 5, after: 15, ...options }, etcd);
 }

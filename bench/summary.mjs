@@ -8,10 +8,10 @@ import { readBenchOptions } from "./lib/options.mjs";
 import { medianRow } from "./lib/table.mjs";
 
 const BENCHMARKS = {
-  cluster: "cluster.mjs --peer etcd,redis --points write,read --runs 5 --seconds 2.5 --size 256MiB",
+  cluster: "cluster.mjs --peer etcd,redis --points write,read --runs 3 --seconds 2 --size 256MiB",
   latency: `calls/applications.mjs --points get-paced,set-paced --runs 3 --seconds 2 --warm-up 4 --dir ${tmpdir()}`,
-  programs: "programs.mjs --peer redis --points bullmq --runs 3 --seconds 5 --warm-up 20",
-  kill: "outage.mjs --runs 3 --seconds 3",
+  programs: "programs.mjs --peer redis --points bullmq --runs 3 --seconds 3 --warm-up 12",
+  kill: "outage.mjs --runs 3 --seconds 3 --before 1 --after 1",
 };
 
 const count = (number) => Math.round(number).toLocaleString("en-US");
@@ -45,9 +45,10 @@ const ROWS = [
     "redis",
     "etcd, its leader",
   ]),
+  row("the same after that of another node of etcd", "kill", {}, "gapMs", ms, ["", "", "etcd, another"]),
 ];
 
-const options = readBenchOptions("bench:summary", "README's table of servers. It takes about ten minutes.", {
+const options = readBenchOptions("bench:summary", "README's table of servers. It takes about six minutes.", {
   out: "build/summary",
 });
 

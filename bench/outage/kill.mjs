@@ -17,9 +17,6 @@ import { longestGap, medianRow, quantile } from "../lib/table.mjs";
 const KEYS = 10_000;
 const VALUE = "v".repeat(120);
 const WARMUP_MS = 2000;
-const BEFORE_MS = 5000;
-/** Long enough for the start of the node, and for the comparison that the others begin 5 s later. */
-const AFTER_MS = 15_000;
 /** A client does not connect to a lost node again before this time has passed. */
 const RECONNECT_MS = 100;
 
@@ -121,21 +118,21 @@ function longestWait(attempts) {
   return Math.round(attempts.reduce((worst, one) => Math.max(worst, (one.servedMs ?? one.endMs) - one.startMs), 0));
 }
 
-async function once(name, system, victim, { seconds, clients }) {
+async function once(name, system, victim, { seconds, clients, ...options }) {
   await fillSystem(system, KEYS, VALUE.length);
   const load = new Load(system, clients);
   await sleep(WARMUP_MS);
   const beginMs = performance.now();
-  await sleep(BEFORE_MS);
+  await sleep(options.before * 1000);
   const killMs = performance.now();
   await system.kill(victim);
   await sleep(seconds * 1000);
   const restartMs = performance.now();
   system.restart(victim);
-  await sleep(AFTER_MS);
+  await sleep(options.after * 1000);
   const endMs = performance.now();
   await load.stop();
-  const during = load.attempts.filter(({ endMs: one }) => one >= killMs && one < restartMs);
+  const during = load.attempts.filter((one) => one.endMs >= killMs && one.startMs < restartMs);
   const failed = during.filter(({ ok }) => !ok);
   const rate = (attempts, ms) => Math.round(attempts.filter(({ ok }) => ok).length / (ms / 1000));
   const before = load.attempts.filter((one) => one.startMs >= beginMs && one.endMs < killMs);
