@@ -5,12 +5,16 @@
 // --help explains the parts, and bench/README.md the limits of the model.
 import { tmpdir } from "node:os";
 import { namesFrom } from "../scripts/options.mjs";
-import { CLUSTERS } from "./hdd/clusters.mjs";
+import { stop } from "./hdd/build.mjs";
+import { CLUSTERS, PHASES } from "./hdd/clusters.mjs";
 import { measureEngines, PEERS } from "./hdd/engines.mjs";
 import { measureStart } from "./hdd/start.mjs";
 import { readBenchOptions } from "./lib/options.mjs";
+import { useSlowClock } from "./lib/slow-clock.mjs";
 
 const PARTS = { ...CLUSTERS, engines: measureEngines, start: measureStart };
+/** etcd is written in Go, which reads the clock without the C library. Its timers would run faster than all others. */
+const FOLLOW_SLOW_CLOCK = ["three", "six", "redis"];
 
 const options = readBenchOptions("bench:hdd", "Clusters and storage engines on a model of a mechanical disk.", {
   parts: [Object.keys(PARTS), namesFrom(Object.keys(PARTS))],
@@ -21,10 +25,12 @@ const options = readBenchOptions("bench:hdd", "Clusters and storage engines on a
   dir: tmpdir(),
   // Of the clusters:
   "phase-seconds": 15,
+  until: "replaced",
   cache: "1GiB",
   rewrites: 0,
   eager: false,
   cores: 0.2,
+  "slow-clock": 1,
   cgroup: "",
   unlimited: false,
   // Of the engines:
@@ -41,4 +47,8 @@ const options = readBenchOptions("bench:hdd", "Clusters and storage engines on a
   "data-value-bytes": 4000,
   "data-rewrites": 20,
 });
+if (!PHASES.includes(options.until)) stop(`--until takes one of ${PHASES.join(", ")}`);
+if (options.slowClock !== 1 && !options.parts.every((part) => FOLLOW_SLOW_CLOCK.includes(part)))
+  stop(`--slow-clock works only with --parts from ${FOLLOW_SLOW_CLOCK.join(", ")}`);
+useSlowClock(options.slowClock, 0); // the model of the disk has the time of an fsync
 for (const part of options.parts) await PARTS[part](options);

@@ -10,6 +10,7 @@ import { withHome } from "../lib/home.mjs";
 import { fillSystem, runJob } from "../lib/load-job.mjs";
 import { readBenchOptions } from "../lib/options.mjs";
 import { anyOf } from "../lib/requests.mjs";
+import { useSlowClock } from "../lib/slow-clock.mjs";
 import { medianOf, printResult } from "../lib/table.mjs";
 import { Budgets } from "./budgets.mjs";
 
@@ -27,8 +28,9 @@ const NAMES = ["single", "cluster-client", "pipeline", "mixed-pipeline", "mset10
 
 const options = readBenchOptions("bench:machines", "The capacities of three, four and six machines.", {
   ...{ loads: [NAMES, namesFrom(NAMES)], keys: 30_000, seconds: 2, runs: 3, "warm-up": 6 },
-  ...{ cores: 0.2, cgroup: "", unlimited: false, dir: tmpdir() },
+  ...{ cores: 0.2, "slow-clock": 1, cgroup: "", unlimited: false, dir: tmpdir() },
 });
+useSlowClock(options.slowClock);
 
 const key = `string:${anyOf(options.keys)}`;
 const set = ["SET", key, "v".repeat(VALUE_BYTES)];
@@ -84,7 +86,7 @@ async function measure({ size, ports, masters }, { callers, commands, isClusterC
     ...(isClusterClient === true ? { ports: masters, shares: masters.length } : { ports }),
     ...(commands === undefined ? { readShare: READ_SHARE } : { requests: [commands] }),
     ...{ protocol: "resp", keys: options.keys, valueBytes: VALUE_BYTES, clients: callers * size },
-    ...{ warmupMs: 500, measureMs: 1000 * seconds },
+    ...{ warmupMs: 500 / options.slowClock, measureMs: 1000 * seconds },
   });
   return { rate: ((result.reads + result.writes) * (commands?.length ?? 1)) / result.seconds, failed: result.errors };
 }
@@ -98,7 +100,8 @@ async function compare(name, all) {
   // These clients need masters with equal ranges, which four machines do not have.
   const sides = all.filter(({ size }) => load.isClusterClient !== true || size % 3 === 0);
   budgets.lift();
-  for (const side of sides) await measure(side, load, (options.warmUp * side.size) / 3);
+  // A warm-up needs CPU time, so a slow clock does not stretch it.
+  for (const side of sides) await measure(side, load, (options.warmUp * side.size) / 3 / options.slowClock);
   budgets.apply();
   /** @type {Map<number, number>[]} */
   const runs = [];

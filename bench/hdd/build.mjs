@@ -17,8 +17,10 @@ export function build(target) {
     ["-S", NATIVE, "-B", BUILD],
     ["--build", BUILD, "--parallel", "2", "--target", target],
   ];
+  // With a slow clock, make would find that its files are from the future.
+  const env = { ...process.env, LD_PRELOAD: "" };
   for (const args of steps) {
-    const { status, error } = spawnSync("cmake", args, { stdio: ["ignore", "ignore", "inherit"] });
+    const { status, error } = spawnSync("cmake", args, { env, stdio: ["ignore", "ignore", "inherit"] });
     if (error) stop(`cmake is not installed (Debian: apt-get install cmake g++ make)`);
     if (status !== 0) stop("the model could not be built");
   }

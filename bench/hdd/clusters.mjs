@@ -14,14 +14,17 @@ import { printResult } from "../lib/table.mjs";
 import { build } from "./build.mjs";
 import { Clients } from "./clients.mjs";
 
+export const PHASES = ["highest", "healthy", "dies", "returns", "replaced"];
+
 const POLL_MS = 250;
 const MOST_WAIT_MS = 3_600_000;
 
 /** The model of the disk runs outside the budget. */
 function hostsIn(home, count, { share, budgets }) {
+  const onDisk = build("on-disk");
   return Array.from({ length: count }, () => {
     const { address, enter } = budgets.addHost();
-    return { address, enter: [build("on-disk"), home, String(share), ...enter] };
+    return { address, enter: [onDisk, home, String(share), ...enter] };
   });
 }
 
@@ -29,26 +32,27 @@ function startOnDisks(home, nodes, options) {
   return startPlogdb(home, { size: "4GiB", cache: options.cache, nodes, hosts: hostsIn(home, nodes, options) });
 }
 
-async function findHighest(part, clients, options) {
+/** Prints the highest rate, and the cores that the busiest server has used for it. */
+async function findHighest(part, system, clients, options) {
   for (let round = 0; round <= (options.rewrites ?? 0); round++) await clients.fill();
   await clients.atHighestRate(); // compiles the code, before the budgets apply
   options.budgets.apply();
+  const before = system.processes.map((one) => one.cpuSeconds());
   const highest = await clients.atHighestRate();
-  printResult({ part, phase: "highest", ...highest }, true, options.json);
+  const cpuSeconds = Math.max(...system.processes.map((one, at) => one.cpuSeconds() - before[at]));
+  const cores = Number((cpuSeconds / options.phaseSeconds).toFixed(2));
+  printResult({ part, phase: "highest", ...highest, cores }, true, options.json);
   return highest;
 }
 
-/** The phases of the systems that survive an outage by themselves. Returns the function that runs a further one. */
-async function untilOutage(part, system, clients, findVictim, options) {
-  const highest = await findHighest(part, clients, options);
-  const run = async (phase, event) =>
+/** Runs the phases without a fault. Returns the function that runs a further one, unless --until has ended them. */
+async function whileHealthy(part, system, clients, options) {
+  const highest = await findHighest(part, system, clients, options);
+  const run = async (phase, event) => {
+    if (PHASES.indexOf(phase) > PHASES.indexOf(options.until)) return;
     printResult({ part, phase, ...(await clients.during(highest.perSecond / 2, event)) }, false, options.json);
+  };
   await run("healthy", () => sleep(1000 * options.phaseSeconds));
-  const victim = await findVictim();
-  await run("one dies", async () => {
-    clients.avoid(system.ports[victim]);
-    await Promise.all([system.kill(victim), sleep(1000 * options.phaseSeconds)]);
-  });
   return run;
 }
 
@@ -65,7 +69,11 @@ async function measurePlogdb(part, nodes, home, options) {
   const bySlot = await system.portsBySlot();
   const clients = new Clients(system, (key) => bySlot[slotOfKey(Buffer.from(key))], options);
   const victim = nodes - 1;
-  const run = await untilOutage(part, system, clients, () => victim, options);
+  const run = await whileHealthy(part, system, clients, options);
+  await run("dies", async () => {
+    clients.avoid(system.ports[victim]);
+    await Promise.all([system.kill(victim), sleep(1000 * options.phaseSeconds)]);
+  });
   const recover = async () => {
     await untilStatus(system, victim, ({ state }) => state === "serving");
     if (options.eager) clients.use(system.ports[victim]);
@@ -82,13 +90,14 @@ async function measurePlogdb(part, nodes, home, options) {
   });
 }
 
+/** bench:outage measures the death of its leader. A p99 here would only show the timeout of its requests. */
 async function measureEtcd(home, options) {
   if (etcdVersion() === null) {
     console.error("bench:hdd: etcd is skipped (Debian: apt-get install etcd-server)");
     return;
   }
   const system = await startEtcd(home, { hosts: hostsIn(home, 3, options) });
-  await untilOutage("etcd", system, new Clients(system, () => system.ports, options), system.leader, options);
+  await whileHealthy("etcd", system, new Clients(system, () => system.ports, options), options);
 }
 
 async function measureRedis(home, options) {
@@ -100,7 +109,7 @@ async function measureRedis(home, options) {
     home,
     hostsIn(home, 3, options).map(({ enter }) => enter),
   );
-  await findHighest("redis", new Clients(system, () => system.ports, options), options);
+  await whileHealthy("redis", system, new Clients(system, () => system.ports, options), options);
 }
 
 async function measureQueue(home, options) {

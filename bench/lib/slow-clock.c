@@ -3,6 +3,7 @@
 // All processes that share SLOW_CLOCK_START, in seconds since 1970, agree on the time. slow-clock.mjs compiles it.
 #define _GNU_SOURCE
 #include <dlfcn.h>
+#include <poll.h>
 #include <pthread.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -57,6 +58,14 @@ int epoll_pwait(int poll, struct epoll_event* events, int most, int timeout_ms, 
   return next(poll, events, most, is_scaled ? timeout_ms * factor : timeout_ms, signals);
 }
 
+// The model of a disk waits with this call (native/bench/on_disk.cc).
+int ppoll(struct pollfd* files, nfds_t count, const struct timespec* timeout, const sigset_t* signals) {
+  NEXT(ppoll);
+  if (timeout == NULL) return next(files, count, NULL, signals);
+  const struct timespec real = Scale(timeout, factor, 1);
+  return next(files, count, &real, signals);
+}
+
 int pthread_cond_clockwait(pthread_cond_t* signal, pthread_mutex_t* mutex, clockid_t clock,
                            const struct timespec* until) {
   NEXT(pthread_cond_clockwait);
@@ -72,6 +81,6 @@ int pthread_cond_timedwait(pthread_cond_t* signal, pthread_mutex_t* mutex, const
 
 int fdatasync(int file) {
   NEXT(fdatasync);
-  usleep(flush_us * factor);
+  if (flush_us > 0) usleep(flush_us * factor);
   return next(file);
 }

@@ -15,7 +15,7 @@ export const TINY = {
   endurance: "--seconds 90 --rate 0.2",
   engine: "--systems plogdb --seconds 0.2 --runs 1 --keys 5000 --size-mib 2048 --steady-mib 64",
   fio: "--seconds 1 --runs 1 --dir $TMPDIR",
-  hdd: "--parts three --keys 1000 --callers 4 --phase-seconds 1 --share 0.01 --unlimited",
+  hdd: "--parts three --keys 1000 --callers 4 --phase-seconds 1 --share 0.01 --unlimited --slow-clock 2",
   keys: "--keys 2000 --few 1000 --calls 20",
   library: "--keys 2000 --runs 1 --seconds 1 --dir $TMPDIR",
   machines: "--loads single,transfer --keys 1000 --seconds 0.5 --runs 1 --warm-up 0.5 --unlimited --dir $TMPDIR",
