@@ -1,5 +1,6 @@
 // Tokens only rise, and no write with an old token follows one with a newer (K1 to K3). PLOGDB_SEED chooses other faults.
 import { expect, it, onTestFinished, vi } from "vitest";
+import { NodeLock } from "../../../src/api/locks/lock.ts";
 import { Workspace } from "../../../src/executor/workspace.ts";
 import { LastingService } from "../../../src/sim/lasting-service.ts";
 import { runLocks } from "./run.ts";
@@ -59,4 +60,10 @@ it.each(Object.entries(MUTANTS))("catches the mutant %s", { tags: "slow" }, asyn
   let violations: readonly string[] = [];
   for (let seed = 1; seed <= 10 && violations.length === 0; seed++) ({ violations } = await runLocks(seed));
   expect(violations).not.toEqual([]);
+});
+
+it("notices a lock that renews itself after its release", { tags: "slow" }, async () => {
+  const mutant = vi.spyOn(NodeLock.prototype, "release").mockResolvedValue(false);
+  onTestFinished(() => mutant.mockRestore());
+  expect((await runLocks(1)).violations).toContain("a: it is held by nobody");
 });

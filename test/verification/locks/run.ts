@@ -16,6 +16,8 @@ import { connected, disturb } from "./clients.ts";
 const LOCKS = ["a", "b"];
 const TTL_MS = 200;
 const FAULTY_MS = 4000;
+/** An expiry time from a majority of wrong clocks passes later, by as much as they have jumped (P25). */
+const MOST_EXPIRY_MS = 60_000;
 
 export interface LockReport {
   readonly violations: readonly string[];
@@ -94,8 +96,17 @@ class LockRun {
     if (isWritten === false) this.fenced++;
   }
 
+  /** Only a lock that still renews itself stays. */
+  async #becomesFree(node: PlogNode): Promise<boolean> {
+    for (let waitedMs = 0; waitedMs < MOST_EXPIRY_MS; waitedMs += TTL_MS) {
+      if ((await orInDoubt(node.token(this.#key))) === 0) return true;
+      await this.#sim.sleep(TTL_MS);
+    }
+    return false;
+  }
+
   async check(node: PlogNode): Promise<void> {
-    if ((await orInDoubt(node.token(this.#key))) ?? 0) this.violations.push(`${this.#key}: it is held by nobody`);
+    if (!(await this.#becomesFree(node))) this.violations.push(`${this.#key}: it is held by nobody`);
     let stored: Uint8Array[] | null = null;
     while (stored === null) stored = await orInDoubt(node.list(`${this.#key}/writes`).slice());
     const values = stored.map((bytes) => Buffer.from(bytes).toString());
@@ -129,7 +140,7 @@ export async function runLocks(seed: number, through: "nodes" | "clients" = "nod
     await sim.calm();
     over.abort();
     await callers;
-    // Whatever the calls have left behind has expired, or was withdrawn.
+    // With right clocks, whatever the calls have left behind has expired then, or was withdrawn.
     await sim.sleep(10 * TTL_MS);
     for (const run of runs) await run.check(sim.nodes[0] as PlogNode);
     return runs;
