@@ -55,6 +55,8 @@ const HANGS_SECONDS = { unit: 1800, search: 600 };
 const FIRST_BATCH_SECONDS = 300;
 /** Seeds differ in cost, so a small batch says little about a much larger one. */
 const MOST_GROWTH = 10;
+/** A group of units that share the machine has at least so many for each core. A core idles only at the end of a group. */
+const UNITS_PER_CORE = 4;
 /** Searches and tests go on after a finding. It counts even if the run ends before they do. */
 const FINDING = /^\s*(again:|replay:|FAIL |× )/m;
 const NOT_JUDGED = "the machine was too busy to judge pauses and rates";
@@ -124,10 +126,7 @@ export class Schedule {
   async #runUnits(units, reserved) {
     let waiting = this.#byWaiting(units).filter(({ name }) => !this.#outcomes.has(name));
     while (waiting.length > 0) {
-      // All units that share the machine have one queue, so that a slow one holds up only its own core.
-      const group = waiting[0]?.sharesMachine
-        ? waiting.filter(({ sharesMachine }) => sharesMachine)
-        : waiting.slice(0, 1);
+      const group = this.#nextGroup(waiting);
       waiting = waiting.filter((unit) => !group.includes(unit));
       const queue = group.values();
       const work = async () => {
@@ -135,6 +134,18 @@ export class Schedule {
       };
       await Promise.all(Array.from({ length: this.#host.cores }, work));
     }
+  }
+
+  /**
+   * A group is long, so that a slow unit holds up only its own core. But few units may pass one that needs the whole machine.
+   * @param {readonly Unit[]} waiting
+   */
+  #nextGroup(waiting) {
+    const firstAlone = waiting.findIndex(({ sharesMachine }) => !sharesMachine);
+    if (firstAlone < 0) return waiting;
+    if (firstAlone === 0) return waiting.slice(0, 1);
+    const count = Math.max(firstAlone, UNITS_PER_CORE * this.#host.cores);
+    return waiting.filter(({ sharesMachine }) => sharesMachine).slice(0, count);
   }
 
   /**

@@ -155,6 +155,13 @@ describe("the schedule", () => {
     expect(commands.map(({ name }) => name)).toEqual(["m1", "m2", "m3", "test"]);
     expect([commands[1]?.beside, commands[3]?.beside]).toEqual([1, 0]);
   });
+
+  it("reaches a unit that needs the whole machine, although an older mutant never fits", async () => {
+    const mutants = Array.from({ length: 40 }, (_, i) => ({ ...unit(`m${i}`, 5), sharesMachine: true }));
+    const tooLong = { ...unit("too long", 600), minutes: 10, sharesMachine: true };
+    const { named } = await new Nights().run(1, [tooLong, unit("test", 5), ...mutants]);
+    expect(named("ok")).toContain("test");
+  });
 });
 
 describe("the results", () => {

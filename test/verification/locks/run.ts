@@ -17,7 +17,8 @@ const LOCKS = ["a", "b"];
 const TTL_MS = 200;
 const FAULTY_MS = 4000;
 /** An expiry time from a majority of wrong clocks passes later, by as much as they have jumped (P25). */
-const MOST_EXPIRY_MS = 60_000;
+const MOST_JUMP_MS = 5000;
+const MOST_WAIT_MS = 60_000;
 
 export interface LockReport {
   readonly violations: readonly string[];
@@ -37,6 +38,8 @@ function orInDoubt<T>(call: Promise<T>): Promise<T | null> {
 class LockRun {
   readonly violations: string[] = [];
   fenced = 0;
+  /** For how long the lock was still held, after all should have ended. */
+  #overdueMs = 0;
   readonly #sim: Simulation;
   readonly #key: string;
   readonly #over: AbortSignal;
@@ -96,17 +99,22 @@ class LockRun {
     if (isWritten === false) this.fenced++;
   }
 
-  /** Only a lock that still renews itself stays. */
-  async #becomesFree(node: PlogNode): Promise<boolean> {
-    for (let waitedMs = 0; waitedMs < MOST_EXPIRY_MS; waitedMs += TTL_MS) {
-      if ((await orInDoubt(node.token(this.#key))) === 0) return true;
+  async #waitUntilFree(node: PlogNode): Promise<void> {
+    while (this.#overdueMs < MOST_WAIT_MS) {
+      const token = await orInDoubt(node.token(this.#key));
+      if (token === 0) return;
+      if (token !== null) this.#overdueMs += TTL_MS;
       await this.#sim.sleep(TTL_MS);
     }
-    return false;
+  }
+
+  checkExpiry(clockJumps: number): void {
+    if (this.#overdueMs >= MOST_WAIT_MS || this.#overdueMs > clockJumps * MOST_JUMP_MS)
+      this.violations.push(`${this.#key}: it is held by nobody`);
   }
 
   async check(node: PlogNode): Promise<void> {
-    if (!(await this.#becomesFree(node))) this.violations.push(`${this.#key}: it is held by nobody`);
+    await this.#waitUntilFree(node);
     let stored: Uint8Array[] | null = null;
     while (stored === null) stored = await orInDoubt(node.list(`${this.#key}/writes`).slice());
     const values = stored.map((bytes) => Buffer.from(bytes).toString());
@@ -145,6 +153,7 @@ export async function runLocks(seed: number, through: "nodes" | "clients" = "nod
     for (const run of runs) await run.check(sim.nodes[0] as PlogNode);
     return runs;
   });
+  for (const run of result) run.checkExpiry(faults["clock-jump"] ?? 0);
   return {
     violations: result.flatMap(({ violations }) => violations),
     faults,
