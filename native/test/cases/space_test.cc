@@ -150,8 +150,8 @@ class DrawnStore {
 
   // A replica that lacks space leaves echoes out (D27). Its records then really take less than in `dense`.
   double EchoBytesLeftOut(Fixture* dense) {
+    if (!is_replica_ || !has_lacked_space_) return 0;
     const EchoesOnDisk all = MeasureEchoes(dense);
-    if (all.per_record == 0) return 0;
     return all.bytes * std::max(0.0, 1 - MeasureEchoes(&fixture).per_record / all.per_record);
   }
 
@@ -172,7 +172,11 @@ class DrawnStore {
 
   bool Write(const std::vector<PutSpec>& batch) {
     fixture.clock_us += 1'000;
-    if (fixture.Run(batch) != StatusCode::kOk) return false;
+    const uint64_t token = fixture.Submit(batch);
+    // The level is `hard` only for some steps, until merge has emptied an extent.
+    while (fixture.store->Step(nullptr)) has_lacked_space_ |= fixture.Stats().space_level >= SpaceLevel::kHard;
+    fixture.StepAll();
+    if (!fixture.ended.contains(token) || fixture.ended.at(token) != StatusCode::kOk) return false;
     for (const PutSpec& op : batch) {
       if (op.kind == OpKind::kPut) records_[op.key] = {++writes_, op.value.size()};
       if (op.kind == OpKind::kDrop) records_.erase(op.key);
@@ -209,6 +213,7 @@ class DrawnStore {
   std::vector<DrawnShape> shapes_;
   std::map<std::string, DrawnRecord> records_;
   uint64_t writes_ = 0;
+  bool has_lacked_space_ = false;
 };
 
 uint64_t DrawnStores() { return 2 + settings().workloads / 10; }
