@@ -195,24 +195,28 @@ export async function releaseSet(seed) {
   });
   const upgrade = "test/compatibility/upgrade.test.ts";
   const interrupted = "test/compatibility/interrupted.test.ts";
+  // Together, these would count as hanging on a slow machine.
+  const slow = ["released", "unfinished"].map((name) => `test/compatibility/${name}.test.ts`);
   const units = [
+    ...slow.map((file) => ({ step: "upgrades", name: file, ...vitest(file), minutes: 10 })),
     {
       step: "upgrades",
-      name: "stored data and names",
-      ...vitest("test/compatibility", `--exclude=${upgrade}`, `--exclude=${interrupted}`),
+      name: "other stored data and names",
+      ...vitest("test/compatibility", ...[upgrade, interrupted, ...slow].map((file) => `--exclude=${file}`)),
     },
     ...["a move", "the repair"].map((work) => ({
       step: "upgrades",
       name: `upgrade in the middle of ${work}`,
       ...vitest(interrupted, "-t", `in the middle of ${work}`),
     })),
-    { step: "upgrades", name: "rolling upgrade", ...vitest(upgrade) },
+    { step: "upgrades", name: "rolling upgrade", ...vitest(upgrade), minutes: 10 },
     ...searches,
     { step: "sweep", name: "sweep of costs", argv: npm("sweep") },
     ...(await quickSuiteOfRedis()).map(({ part, argv }) => ({
       step: "suite of Redis",
       name: `suite of Redis: ${part}`,
       argv,
+      sharesMachine: true,
     })),
   ];
   return units.map((unit) => ({ ...unit, name: `release: ${unit.name}` }));
