@@ -54,7 +54,8 @@ const SYSTEMS = {
   async plogdb(home, hosts) {
     const system = await startPlogdb(home, { size: "256MiB", hosts });
     const sentinels = system.ports.map((port, at) => ({ host: hosts?.[at].address ?? "127.0.0.1", port }));
-    return { ...system, first: system.processes[0], connections: [{ name: "test", sentinels }] };
+    const connections = [{ name: "test", sentinels }];
+    return { ...system, first: system.processes[0], firstPort: system.ports[0], connections };
   },
   async redis(home, hosts) {
     const system = await startSentinels(home, hosts);
@@ -71,6 +72,7 @@ class Application {
   /** Each application begins its list of Sentinels with another one. */
   constructor(kind, number, { name, sentinels }, periodMs) {
     this.kind = kind;
+    this.number = number;
     const order = [...sentinels.slice(number), ...sentinels.slice(0, number)];
     this.#client = new Redis({ name, sentinels: order, ...CLIENTS[kind] }).on("error", () => undefined);
     const beginMs = performance.now();
@@ -90,6 +92,14 @@ class Application {
       () => end(null),
       ({ message }) => end(message.split(" ")[0]),
     );
+  }
+
+  /** A node that is new or slow sends applications to another one. True if this one is at `port`; else it asks again. */
+  staysAt(port) {
+    if (this.#client.status !== "ready") return false;
+    if (this.#client.stream.remotePort === port) return true;
+    this.#client.disconnect(true);
+    return false;
   }
 
   async stop() {
@@ -143,7 +153,10 @@ async function once(system, network, fault, { seconds, each }) {
   );
   // New processes are slow. The fault begins when all applications get their replies promptly.
   const keepsUp = ({ requests }) => requests.length * periodMs > WARMUP_MS && requests.at(-3)?.ok;
-  await until("the system keeps up with the applications", () => applications.every(keepsUp));
+  // Without applications at the first node, its fault would show nothing. All of Redis's use its primary.
+  const ofFirst = system.firstPort === undefined ? [] : applications.filter(({ number }) => number === 0);
+  const isReady = () => applications.every(keepsUp) && ofFirst.every((one) => one.staysAt(system.firstPort));
+  await until("the system keeps up with the applications", isReady);
   const faultMs = performance.now();
   const endFault = await FAULTS[fault](system, network);
   if (fault !== "restart") await sleep(seconds * 1000);
