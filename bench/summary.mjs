@@ -1,4 +1,4 @@
-// Runs the benchmarks of README's table one after the other, and prints its figures as Markdown. Needs redis-server and etcd.
+// Runs the benchmarks of the table of servers one after the other, and prints its figures as Markdown. Needs redis-server and etcd.
 // Exit code 1: a benchmark has failed. Its figures are then left out.
 import { spawnSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
@@ -48,9 +48,13 @@ const ROWS = [
   row("the same after that of another node of etcd", "kill", {}, "gapMs", ms, ["", "", "etcd, another"]),
 ];
 
-const options = readBenchOptions("bench:summary", "README's table of servers. It takes about six minutes.", {
-  out: "build/summary",
-});
+const options = readBenchOptions(
+  "bench:summary",
+  "Three servers beside Redis and etcd. It takes about seven minutes.",
+  {
+    out: "build/summary",
+  },
+);
 
 /** The results of single runs, or medians where a benchmark prints no others. Null: it has failed. */
 function run(name) {

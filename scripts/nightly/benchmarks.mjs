@@ -25,6 +25,6 @@ export const TINY = {
   quorum: "--minutes 0.05 --rate 100 --keys 200 --writes 0.23 --skews 0",
   size: "--keys 5000 --rate 20 --expire-after 30 --most-seconds 120 --real-disk",
   "structure-soak": "--seconds 60 --kib 1024",
-  summary: "", // its sizes are those of README
+  summary: "", // it has fixed sizes
   transactions: COMPARISON,
 };
