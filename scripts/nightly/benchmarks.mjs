@@ -10,7 +10,7 @@ export const TINY = {
   cluster: "--clients 4 --seconds 0.5 --keys 500 --size 64MiB",
   copies: "--keys 2000 --runs 1",
   curve: "--keys 1000 --seconds 1 --stall-seconds 1 --load 0.2 --unlimited",
-  disk: "--seconds 1 --size 64MiB --keys 1000 --dir $TMPDIR",
+  disk: "--seconds 1 --size 64MiB --dir $TMPDIR",
   embedded: "--systems node,store --keys 1000 --runs 1 --seconds 0.2 --dir $TMPDIR",
   endurance: "--seconds 90 --rate 0.2",
   engine: "--systems plogdb --seconds 0.2 --runs 1 --keys 5000 --size-mib 2048 --steady-mib 64",
