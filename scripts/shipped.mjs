@@ -14,7 +14,7 @@ const RECORD = join(SHIPPED, "sources.sha256");
 const NOT_SHIPPED = /^(sim|test|bench|build.*)\b/;
 
 /** Sources of the engine and its binding, as paths in native/. */
-export function engineSources() {
+function engineSources() {
   const names = readdirSync(join(root, "native"), { recursive: true, encoding: "utf8" });
   return names.filter((name) => /\.(cc|h)$/.test(name) && !NOT_SHIPPED.test(name)).sort();
 }
