@@ -64,7 +64,7 @@ const flags = [
 ];
 // The units of the usual build. One by one, the sources would take several times as long.
 await must("units", [process.execPath, "scripts/build-addon.mjs", "--units"]);
-const sources = globSync("build/units/{addon,shared_*}.cc", { cwd: root });
+const sources = globSync("build/units/{addon,shared_*}.cc", { cwd: root }).sort();
 
 removeShipped();
 for (const [platform, target] of Object.entries(TARGETS)) {

@@ -98,6 +98,8 @@ class Application {
   staysAt(port) {
     if (this.#client.status !== "ready") return false;
     if (this.#client.stream.remotePort === port) return true;
+    // ioredis repeats the unanswered requests, which says nothing about the fault.
+    for (const request of this.requests) request.isRepeatedBySetup ||= request.endMs === null;
     this.#client.disconnect(true);
     return false;
   }
@@ -139,7 +141,7 @@ function figuresOf(applications, faultMs, endMs) {
     failed: since.filter(({ ok }) => !ok).length,
     slow: since.filter((one) => one.endMs - one.startMs > SLOW_MS).length,
     lost: all.filter(({ ok, count }) => ok && count === 0).length,
-    doubled: all.filter(({ count }) => count > 1).length,
+    doubled: all.filter(({ count, isRepeatedBySetup }) => count > 1 && !isRepeatedBySetup).length,
     errors: [...new Set(since.filter(({ ok }) => !ok).map(({ error }) => error ?? "no reply"))].join(),
   };
 }
