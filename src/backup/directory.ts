@@ -5,7 +5,7 @@
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { BackupError } from "./backup-error.ts";
-import { BucketTable } from "./bucket-table.ts";
+import { BucketTable, UNKNOWN_DIGEST } from "./bucket-table.ts";
 import type { DirectoryClaim } from "./directory-claim.ts";
 import { adoptFile, dataFileName, verifyFile, writeDataFile, writeWhole } from "./files.ts";
 import { itemsOf } from "./items.ts";
@@ -141,17 +141,25 @@ async function inherit(
   return { group, items: valid, ...(await writeDataFile(to, mergedName, validItems())) };
 }
 
-async function countValid(
+/**
+ * Returns the number of keys that corrections replace, and drops the digests of their buckets. A key that came and went while
+ * its bucket was read leaves the digest as it was. The next backup would share that key, but not its correction.
+ */
+async function markReplaced(
   directory: string,
   table: BucketTable,
   files: readonly BackupFile[],
-  isCounted: (item: Uint8Array) => boolean,
+  { replaces }: CorrectionsFile,
 ): Promise<number> {
   let count = 0;
   for (const [at, { name, group }] of files.entries()) {
     for await (const items of itemsOf(directory, name, (item) => item)) {
-      for (const item of items)
-        if (table.files[table.at(group, item.readUInt16LE(BUCKET_AT))] === at + 1 && isCounted(item)) count++;
+      for (const item of items) {
+        const bucket = table.at(group, item.readUInt16LE(BUCKET_AT));
+        if (table.files[bucket] !== at + 1 || !replaces(item)) continue;
+        table.digests[bucket] = UNKNOWN_DIGEST;
+        count++;
+      }
     }
   }
   return count;
@@ -185,7 +193,7 @@ export async function finishBackup(
     if (statSync(join(directory, name), { throwIfNoEntry: false })?.size === bytes) continue;
     throw new BackupError("data", `${join(directory, name)} was removed or changed meanwhile: back up again`);
   }
-  const replaced = corrections === null ? 0 : await countValid(directory, table, all, corrections.replaces);
+  const replaced = corrections === null ? 0 : await markReplaced(directory, table, all, corrections);
   const encoded = table.encode();
   await writeWhole(claim, TABLE, encoded);
   const manifest = {

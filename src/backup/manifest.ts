@@ -35,6 +35,8 @@ const manifest = z.object({
   cluster: z.string(),
   /** A random name of the saved cluster, which no other one has. Absent before 0.10.0. */
   lineage: z.string().optional(),
+  /** In the backup of a cluster, from 0.12.0 on: no bucket with a digest has a key that its digest leaves out. */
+  hasExactDigests: z.boolean().optional(),
   /** Digest of the placement, which assigns slots to groups. With another placement, a bucket contains other keys. */
   placement: whole,
   groups: whole.min(1).max(MAX_GROUPS),

@@ -1,8 +1,10 @@
 // Goal: a backup has all of a flush or nothing of it (E7). Method: the flush comes at a chosen request of the backup.
 // The profile "backups" of the simulator has the races.
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
 import type { BackupRequest } from "../../src/backup/cluster/calls.ts";
+import { encodeManifest, readManifest } from "../../src/backup/manifest.ts";
 import { BackupCalls } from "../../src/services/backup/calls.ts";
 import { OK } from "../server/sessions.ts";
 import { temporaryDirectory } from "../support/temporary-directory.ts";
@@ -65,4 +67,35 @@ it("has a large copy whose original is flushed", { tags: "slow" }, async () => {
   expect(await Promise.all(replies)).toEqual([OK, [1, OK]]);
   expect(await restore(target, to)).toMatchObject({ code: 0, written: 1 });
   expect(await contentsOf(target.connect(0))).toEqual(await contentsOf(cluster.connect(0)));
+});
+
+/** So many that some lie in the few buckets of the first step. */
+const BRIEF = Array.from({ length: 5000 }, (_, at): [string, string] => [`k${at}`, "brief"]);
+
+it("passes no key to the next backup that was written and flushed meanwhile", { tags: "slow" }, async () => {
+  const [cluster, dir] = [await TestCluster.start(1), temporaryDirectory()];
+  const flush = async (): Promise<unknown> => {
+    await cluster.ask(0, "FLUSHDB");
+    return cluster.ask(0, "DBSIZE"); // it waits until the records of a flush are gone
+  };
+  const asksForDigests = (request: BackupRequest): boolean =>
+    request.call === "buckets" && request.page === null && request.end > request.first + 1;
+  const replies = interrupt(
+    { isDue: asksForDigests, act: () => cluster.fill(0, BRIEF) },
+    { isDue: (_request, answer) => answer.includes("brief"), act: flush },
+  );
+  expect(await backup(cluster, join(dir, "first"))).toMatchObject({ keys: 0 });
+  expect(await replies[1]).toBe(0);
+  expect(await backup(cluster, join(dir, "next"), join(dir, "first"))).toMatchObject({ keys: 0 });
+  expect(readManifest(join(dir, "next")).generation).toBe(2);
+});
+
+it("does not build on a backup that may contain such keys", async () => {
+  const [cluster, dir] = [await TestCluster.start(1), temporaryDirectory()];
+  const [old, next] = [join(dir, "old"), join(dir, "next")];
+  await cluster.fill(0, BRIEF.slice(0, 3));
+  await backup(cluster, old);
+  writeFileSync(join(old, "manifest.json"), encodeManifest({ ...readManifest(old), hasExactDigests: undefined }));
+  expect(await backup(cluster, next, old)).toMatchObject({ keys: 3, keysRead: 3 });
+  expect(await backup(cluster, join(dir, "last"), next)).toMatchObject({ keys: 3, keysRead: 0 });
 });

@@ -125,6 +125,7 @@ export class ClusterBackup {
         kind: "cluster",
         id: randomBytes(16).toString("hex"),
         cluster: clusterId,
+        hasExactDigests: true,
         placement: placement.digest,
         startedAt,
         finishedAt,
@@ -262,7 +263,7 @@ export class ClusterBackup {
 /** Equal digests stand for equal values only within one cluster. */
 async function createWriter(nodes: BackupSource, { to, since }: Options): Promise<BackupWriter> {
   const own = since === undefined ? undefined : (await sharedPartsOf(nodes)).parts.lineage;
-  const isComparable = ({ kind, placement, lineage }: Manifest): boolean =>
-    kind === "cluster" && placement === nodes.placement.digest && own !== undefined && lineage === own;
+  const isComparable = ({ hasExactDigests, placement, lineage }: Manifest): boolean =>
+    hasExactDigests === true && placement === nodes.placement.digest && own !== undefined && lineage === own;
   return BackupWriter.create(to, nodes.groups.length, since ?? null, isComparable);
 }

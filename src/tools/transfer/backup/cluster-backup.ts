@@ -98,7 +98,7 @@ export async function writeBackup(
   const backup = await ClusterBackup.create(nodes, { ...options, workers, onProblem: progress.onProblem });
   if (options.since !== undefined && backup.writer.earlier === null) {
     output.line(
-      "the nodes of the cluster have changed since the earlier backup, or it may be of another cluster, so this one reads all keys",
+      "the earlier backup is from before 0.12.0, from other nodes, or may be of another cluster, so this one reads all keys",
     );
   }
   const all = nodes.groups.length * DIGEST_BUCKETS;
