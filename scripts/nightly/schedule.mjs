@@ -72,6 +72,18 @@ export function isSuccess(outcomes, needsAll) {
   return passed.length === outcomes.length || (!needsAll && passed.some(({ isRecalled }) => !isRecalled));
 }
 
+/**
+ * A unit that has failed keeps its seed until it passes. Another seed would hide the failure.
+ * @param {Unit} unit
+ * @param {Entry | undefined} last
+ * @returns {Unit}
+ */
+function withFailedSeed(unit, last) {
+  const seed = /--seed (\d+)/.exec(last?.again ?? "")?.[1];
+  const at = unit.argv.indexOf("--seed");
+  return seed === undefined || at < 0 ? unit : { ...unit, argv: unit.argv.with(at + 1, seed) };
+}
+
 export class Schedule {
   /** Of this run, by name. @type {Map<string, Outcome>} */
   #outcomes = new Map();
@@ -156,7 +168,7 @@ export class Schedule {
     const last = this.#host.recall(unit.name);
     const stated = 60 * (unit.minutes ?? 0);
     if (leftSeconds <= Math.max(stated, last?.seconds ?? 0, 1)) return;
-    const outcome = await this.#attempt(unit, leftSeconds, HANGS_SECONDS.unit + 3 * stated);
+    const outcome = await this.#attempt(withFailedSeed(unit, last), leftSeconds, HANGS_SECONDS.unit + 3 * stated);
     unit.cleanUp?.();
     if (outcome.result !== "not reached" || outcome.note === NOT_JUDGED) this.#record(unit.name, outcome, unit.inputs);
     // It keeps its place, but waits for more time than it had. Otherwise it could use up every run.

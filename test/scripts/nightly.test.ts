@@ -29,7 +29,7 @@ class Nights {
 
   async run(minutes: number, units: readonly Unit[], searches: readonly Search[] = []) {
     const end = this.#now + 60 * minutes;
-    const commands: { name: string; output: string; kept: number; beside: number }[] = [];
+    const commands: { name: string; output: string; kept: number; beside: number; more: string[] }[] = [];
     let running = 0;
     const outcomes = await new Schedule({
       cores: 2,
@@ -38,8 +38,8 @@ class Nights {
       newSeed: () => ++this.#seeds,
       recall: (name) => (this.results ? this.results.recall(name) : this.entries.get(name)),
       keep: (name, entry) => (this.results ? this.results.keep(name, entry) : void this.entries.set(name, entry)),
-      run: async (name, [seconds, code, output = ""], limit) => {
-        commands.push({ name, output, kept: this.entries.size, beside: running++ });
+      run: async (name, [seconds, code, output = "", ...more], limit) => {
+        commands.push({ name, output, kept: this.entries.size, beside: running++, more });
         await Promise.resolve();
         running--;
         this.#now += Math.min(Number(seconds), limit);
@@ -84,6 +84,17 @@ describe("the schedule", () => {
     await nights.run(10, units);
     expect((await nights.run(10, units)).named("ok")).toEqual(["short"]);
     expect((await nights.run(60, units)).named("ok")).toEqual(["long", "short"]);
+  });
+
+  it("repeats the seed with which a unit has failed, until it passes", async () => {
+    const nights = new Nights();
+    const seeds: unknown[] = [];
+    for (const [seed, code] of [1, 1, 0, 0].entries()) {
+      const plain = unit("a", 1, code);
+      const { commands } = await nights.run(1, [{ ...plain, argv: [...plain.argv, "--seed", String(seed)] }]);
+      seeds.push(commands[0]?.more[1]);
+    }
+    expect(seeds).toEqual(["0", "0", "0", "3"]);
   });
 
   it("fails what hangs or exits with an error, goes on, and does not call a skipped test a success", async () => {
