@@ -35,7 +35,7 @@ const manifest = z.object({
   cluster: z.string(),
   /** A random name of the saved cluster, which no other one has. Absent before 0.10.0. */
   lineage: z.string().optional(),
-  /** In the backup of a cluster, from 0.12.0 on: no bucket with a digest has a key that its digest leaves out. */
+  /** In the backup of a cluster, from 0.12.0 on: the keys of each bucket are those that its digest stands for. */
   hasExactDigests: z.boolean().optional(),
   /** Digest of the placement, which assigns slots to groups. With another placement, a bucket contains other keys. */
   placement: whole,

@@ -83,6 +83,10 @@ export class LastingService implements ReplicaService {
     );
   }
 
+  earliestMs(): number {
+    return this.#node()?.earliestMs() ?? 0;
+  }
+
   now(): Now {
     const refusal = this.#why("down");
     return this.#node()?.now() ?? { wallMs: wallMsAt(this.#cluster.time.nowUs), refusal };

@@ -118,6 +118,10 @@ export class NaiveService implements KeyService {
       if (isUserKey(key) && databaseOf(key) === database) this.#values.set(key, { ...NEW_KEY, position: horizon });
   }
 
+  earliestMs(): number {
+    return Date.now();
+  }
+
   now(): Now {
     return { wallMs: Date.now(), refusal: this.clockRefusal };
   }
