@@ -99,3 +99,22 @@ it("does not build on a backup that may contain such keys", async () => {
   expect(await backup(cluster, next, old)).toMatchObject({ keys: 3, keysRead: 3 });
   expect(await backup(cluster, join(dir, "last"), next)).toMatchObject({ keys: 3, keysRead: 0 });
 });
+
+it("has no flushed key that a lagging node still lists", { tags: "slow" }, async () => {
+  const [cluster, dir] = [await TestCluster.start(1), temporaryDirectory()];
+  const isFirstPage = (request: BackupRequest): boolean =>
+    request.call === "buckets" && request.page !== null && request.first === 0;
+  const serve: BackupCalls["serve"] = Reflect.get(BackupCalls.prototype, "serve");
+  let oldPage: Buffer | undefined;
+  const spy = vi.spyOn(BackupCalls.prototype, "serve").mockImplementation(async function (this: BackupCalls, ...all) {
+    const answer = await serve.apply(this, all);
+    return isFirstPage(all[0]) ? (oldPage ??= answer) : answer;
+  });
+  onTestFinished(() => spy.mockRestore());
+  await cluster.fill(0, BRIEF);
+  await backup(cluster, join(dir, "before"));
+  expect(oldPage?.includes("brief")).toBe(true);
+  await cluster.ask(0, "FLUSHDB");
+  await cluster.ask(0, "SET", "k1", "new");
+  expect(await backup(cluster, join(dir, "after"))).toMatchObject({ keys: 1 });
+});

@@ -7,6 +7,7 @@
  * majority may change, so nodes can restart one after the other.
  */
 import { randomUUID } from "node:crypto";
+import type { Key } from "../../base/key.ts";
 import { SpooledMap } from "../spooled-map.ts";
 import type { BackupAnswer, BackupRequest } from "./calls.ts";
 import { type MemberGroup, type Members, NotNow } from "./members.ts";
@@ -92,6 +93,11 @@ export class ChangeReports {
   /** False for a member that is dead or slow, by its place in the group. */
   isReporting(member: number): boolean {
     return (this.#members[member]?.until ?? 0) >= this.#calls[0];
+  }
+
+  /** Treats a key as if a member had reported it. */
+  add(key: Key): void {
+    this.#keys.add(key);
   }
 
   /** The keys that were reported since the last call. The caller closes the set. */

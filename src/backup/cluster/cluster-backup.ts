@@ -111,7 +111,7 @@ export class ClusterBackup {
     const read = async (): Promise<void> => {
       await corrections.begin();
       const plan = await planReading(this.#nodes, groups, workers);
-      await shareWork(plan.ranges, plan.workers, this.#readRange.bind(this));
+      await shareWork(plan.ranges, plan.workers, this.#readRange.bind(this, corrections));
       shared = await this.#settle(corrections);
       finishedAt = timeText(await this.#nodes.readTime());
     };
@@ -163,6 +163,7 @@ export class ClusterBackup {
   }
 
   async #readRange(
+    corrections: Corrections,
     { group: groupNumber, first, end, followsDisk = false }: BucketRange,
     worker: number,
     hasFailed: () => boolean,
@@ -181,7 +182,7 @@ export class ClusterBackup {
       const until = followsDisk ? end : Math.min(end, from + step.buckets);
       let read: GroupRead;
       try {
-        read = await reader.read(from, until, turn, isKnown, this.#sinkOf(file, ask, until - from));
+        read = await reader.read(from, until, turn, isKnown, this.#sinkOf(file, ask, corrections, until - from));
         // The nodes repair damaged records from each other, so another attempt can find them.
         if (read.damaged > 0 && ++damagedTurns < group.members.length * 2) {
           reader.retries.onSuccess(); // the nodes answer, and these attempts have a limit of their own
@@ -208,11 +209,12 @@ export class ClusterBackup {
     }
   }
 
-  #sinkOf(file: ItemFile, ask: AskGroup, buckets: number): ItemSink {
+  #sinkOf(file: ItemFile, ask: AskGroup, corrections: Corrections, buckets: number): ItemSink {
     const structures: Uint8Array[] = [];
     const sink = {
       damaged: 0,
       add: (bucket: number, item: Uint8Array): void => {
+        corrections.onCopied(file.group, item);
         if (!isStringItem(item)) structures.push(item);
         else file.add(bucket, item, item.length > file.largest ? (readKeyValue(item)?.value.length ?? 0) : 0);
       },

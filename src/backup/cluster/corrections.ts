@@ -113,6 +113,16 @@ export class Corrections {
     }, POLL_MS);
   }
 
+  /**
+   * Call it for each item of the copy. A member that has missed a flush can learn an older write late, and list its key. No
+   * majority reports that key, so it is read again here (E7).
+   */
+  onCopied(group: number, bytes: Uint8Array): void {
+    const item = this.#flushedBefore.some((version) => version > 0) ? readKeyValue(bytes) : null;
+    if (item === null || item.version > (this.#flushedBefore[item.database] ?? 0)) return;
+    this.#groups[group]?.reports.add(databaseKey(item.database, item.key));
+  }
+
   /** Call it after the last key was read. Throws ReportsLost, Outpaced or NotServed. */
   async settle(): Promise<void> {
     try {
