@@ -12,7 +12,6 @@ import type { AdminOptions } from "../../common/access.ts";
 import { SlotsMoved } from "../../common/cluster-nodes.ts";
 import { EXIT, type ExitCode } from "../../common/exit.ts";
 import { counted, type Output } from "../../common/output.ts";
-import type { ClusterClock } from "./cluster-clock.ts";
 import { askNode, Nodes } from "./nodes.ts";
 import { Progress } from "./progress.ts";
 
@@ -42,7 +41,7 @@ export function backupCluster(options: BackupOptions, output: Output): Promise<E
 export async function whileResting<T>(
   options: AdminOptions,
   read: (nodes: Nodes) => Promise<T>,
-  clock?: ClusterClock,
+  open = (): Promise<Nodes> => Nodes.of(options),
 ): Promise<T> {
   const nodes = await Nodes.of(options);
   const hold: HoldOptions = {
@@ -51,7 +50,7 @@ export async function whileResting<T>(
   };
   try {
     return await withMovesHeld(hold, async () => {
-      const resting = await Nodes.of(options, clock);
+      const resting = await open();
       return read(resting).finally(() => resting.close());
     });
   } finally {

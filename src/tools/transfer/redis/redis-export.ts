@@ -19,6 +19,7 @@ import { counted, type Output } from "../../common/output.ts";
 import { exitNow, watchStopSignals } from "../../common/stop-signal.ts";
 import { whileResting, writeBackup } from "../backup/cluster-backup.ts";
 import { ClusterClock } from "../backup/cluster-clock.ts";
+import { Nodes } from "../backup/nodes.ts";
 import { librariesOf } from "../backup/libraries.ts";
 import { Progress } from "../backup/progress.ts";
 import { isRedisAddress, parseRedisAddress, type RedisFlags } from "./address.ts";
@@ -49,7 +50,11 @@ export async function exportCluster(options: ExportOptions, output: Output): Pro
     const { users = [], lacksUsers } = await withTemporaryDirectory(
       address === null ? dirname(to) : tmpdir(),
       async (directory) => {
-        await whileResting(options, (nodes) => writeBackup(nodes, { to: directory, rate: 0 }, output), clock);
+        await whileResting(
+          options,
+          (nodes) => writeBackup(nodes, { to: directory, rate: 0 }, output),
+          () => Nodes.withTime(options, clock),
+        );
         const backup = openBackup(directory);
         await copy.run(backup, output);
         return backup.manifest;
