@@ -2,12 +2,12 @@
 // each measures the other's clock an hour ahead. So the time is known only within an hour.
 import { join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { ClusterTime } from "../../src/replica/common/cluster-time.ts";
-import { exportCluster } from "../../src/tools/transfer/redis/redis-export.ts";
-import { until } from "../support/processes.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.ts";
-import { backup } from "./commands.ts";
-import { Printed, TestCluster } from "./nodes.ts";
+import { ClusterTime } from "../../../src/replica/common/cluster-time.ts";
+import { exportCluster } from "../../../src/tools/transfer/redis/redis-export.ts";
+import { until } from "../../support/processes.mjs";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
+import { backup } from "../commands.ts";
+import { Printed, TestCluster } from "../nodes.ts";
 
 const HOUR_MS = 3_600_000;
 
