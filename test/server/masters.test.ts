@@ -69,9 +69,10 @@ it("gives each node a share, and keeps SCAN complete while a node dies and retur
 
   await cluster.open(2);
   await cluster.serving(2);
+  // Asked earlier, n3 would name one peer as the stand-in of the other, and that one would repeat keys.
+  await until("n3 has met both peers", () => ["n1", "n2"].every((id) => cluster.node(2).service.isReachable(id)));
   expect(await scan(...(await connectToMasters(ports)))).toEqual(KEYS);
-  // Before n3 has met both peers, it can name one as the stand-in of the other. That one then repeats keys.
-  expect(new Set(await scan(...two)), "a client that has not noticed the return").toEqual(new Set(KEYS));
+  expect(await scan(...two), "a client that has not noticed the return").toEqual(KEYS);
 });
 
 it("keeps SCAN complete for a list that a node with another view has given, and for one from before a restart", async () => {
