@@ -154,6 +154,16 @@ export class Page {
     if (errorText !== undefined) throw new Error(errorText);
   }
 
+  /** Waits until the page has loaded again. An expression that runs during the navigation would fail. */
+  async reload() {
+    let hasLoaded = false;
+    this.#browser.listeners.push((from, method) => {
+      if (from === this.#session && method === "Page.loadEventFired") hasLoaded = true;
+    });
+    await this.send("Page.reload");
+    await until("the page has loaded", () => hasLoaded);
+  }
+
   /**
    * The value of an expression in the page.
    * @param {string} expression

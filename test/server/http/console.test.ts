@@ -462,7 +462,8 @@ describe.skipIf(!hasChromium)(`the console in a browser${NO_CHROMIUM}`, () => {
     expect(JSON.stringify(await cluster.connect(0).must("HOTKEYS"))).not.toContain("k");
     await click(page, "#key-list a", "k77");
     await page.shows("Version", "#key-result");
-    await page.value("document.querySelector('#key-list').textContent = ''; location.reload()");
+    await page.value("document.querySelector('#key-list').textContent = ''");
+    await page.reload();
     await page.shows("100 of 120 rows", "#key-list");
   });
 
